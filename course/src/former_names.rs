@@ -7,7 +7,7 @@ use crate::learn::submission::Submission;
 use crate::learn::{Exercise, Report};
 use std::collections::BTreeMap;
 use std::path::Path;
-use tribunal::trace::Trace;
+use tribunal_core::trace::Trace;
 
 #[doc(hidden)]
 impl Exercise {

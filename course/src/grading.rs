@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use tribunal::trial::explore::{Plan, explore};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_core::trial::explore::{Plan, explore};
 
 use crate::learn::submission::{SUFFIX, Submission, Submissions, is_name};
 use crate::learn::{Exercise, Pack, answer_files, rust};

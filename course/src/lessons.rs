@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use crate::learn::Exercise;
 use crate::learn::progress::CourseProgress;
-use tribunal::scenario::{self, Scenario};
+use tribunal_core::scenario::{self, Scenario};
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]

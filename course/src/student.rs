@@ -4,9 +4,9 @@ use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use tribunal::record::digest;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_core::record::digest;
 
 use crate::learn::answer_files::{self, UnreadableFile};
 use crate::learn::grade::{FIRST_SEED, GoalResult, first_seed};
@@ -181,7 +181,7 @@ impl StudentCourse {
         let submission = Submission::from_directory(&self.directory, &self.exercises, &self.progress).for_pack(&self.pack);
         let file = self.directory.join(format!("{name}{SUFFIX}"));
         grading::write(&file, &submission)?;
-        let answers = tribunal::event::counted(submission.answers.len(), "answer");
+        let answers = tribunal_core::event::counted(submission.answers.len(), "answer");
         output::print(&format!(
             "Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade DIRECTORY",
             file.display()
@@ -341,7 +341,7 @@ impl StudentCourse {
         }
         let left = exercise.hint_count().saturating_sub(self.progress.hints(exercise.id));
         if left > 0 && !self.progress.is_passed(exercise.id) {
-            let hints = tribunal::event::counted(left, "more hint");
+            let hints = tribunal_core::event::counted(left, "more hint");
             output::line(&format!("Try the hints first ({hints} available): tribunal learn hint {}", exercise.id))?;
             return Ok(ExitVerdict::NotMet);
         }

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use tribunal::event::counted;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_core::event::counted;
 
 use crate::lab;
 use crate::learn::grade::first_seed;

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use tribunal::ids::TopicPartition;
-use tribunal::protocol::{NamedPartition, Request};
-use tribunal::scenario::RESPONSE_FAULT_APIS;
-pub use tribunal::scenario::{ResponseFaultEffect as Harm, WITH_GROUP, WITH_TOPICS};
+use tribunal_core::ids::TopicPartition;
+use tribunal_core::protocol::{NamedPartition, Request};
+use tribunal_core::scenario::RESPONSE_FAULT_APIS;
+pub use tribunal_core::scenario::{ResponseFaultEffect as Harm, WITH_GROUP, WITH_TOPICS};
 
 use crate::call::{CallPlan, ClientCall};
 

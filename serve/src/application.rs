@@ -7,19 +7,19 @@ use std::panic::Location;
 use std::path::Path;
 use std::rc::Rc;
 
-pub use tribunal::check::client_summary::applications::{Applications, Contents, Findings, TopicComparison, TopicRecords};
-use tribunal::event::{
+pub use tribunal_core::check::client_summary::applications::{Applications, Contents, Findings, TopicComparison, TopicRecords};
+use tribunal_core::event::{
     ClientFact, Event, Fact, NetworkFact, RunFacts, ShareFact, TransactionFact, TransactionState, TransactionalId,
 };
-use tribunal::ids::ProcessId;
-use tribunal::live::Live;
-use tribunal::live::external_clients::{ExchangeStatus, Gateway, TEST_INPUT};
-use tribunal::scenario::Scenario;
-use tribunal::sim::world::World;
-use tribunal::time::Instant;
-use tribunal::trace::{Trace, TraceError};
-use tribunal::trial::diagnosis::Diagnosis;
-use tribunal::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::Live;
+use tribunal_core::live::external_clients::{ExchangeStatus, Gateway, TEST_INPUT};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::{Trace, TraceError};
+use tribunal_core::trial::diagnosis::Diagnosis;
+use tribunal_core::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
 
 use crate::control::{ClusterMonitor, Groups};
 use crate::host::Host;

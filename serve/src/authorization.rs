@@ -1,8 +1,8 @@
 //! Authorization for responses that the handlers produce without consulting the broker. These responses cover APIs that the
 //! simulated broker does not implement, topics that do not exist, and validate-only requests.
 
-use tribunal::error::ErrorCode;
-use tribunal::security::{CLUSTER_NAME, Operation, Permissions, ResourceKind};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::security::{CLUSTER_NAME, Operation, Permissions, ResourceKind};
 use tribunal_wire::Uuid;
 
 use crate::cluster::ClusterView;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use tribunal::protocol::{Request, Response, ResponseOf};
+use tribunal_core::protocol::{Request, Response, ResponseOf};
 use tribunal_wire::{Version, Wire};
 
 use crate::cluster::ClusterView;

@@ -2,16 +2,16 @@
 
 use std::net::IpAddr;
 
-use tribunal::config::{BrokerConfig, TopicConfig, Variants};
-use tribunal::controller::Preview;
-use tribunal::controller::image::MetadataImage;
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
-use tribunal::node::NodeSetup;
-use tribunal::replica::{Partition, Partitions};
-use tribunal::security::{Identity, Operation, ResourceKind};
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Timestamp};
+use tribunal_core::config::{BrokerConfig, TopicConfig, Variants};
+use tribunal_core::controller::Preview;
+use tribunal_core::controller::image::MetadataImage;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal_core::node::NodeSetup;
+use tribunal_core::replica::{Partition, Partitions};
+use tribunal_core::security::{Identity, Operation, ResourceKind};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Timestamp};
 use tribunal_wire::Uuid;
 
 use crate::endpoints::Endpoints;

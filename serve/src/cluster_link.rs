@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tribunal::event::{Event, Fact, FaultFact, FaultIndex};
+use tribunal_core::event::{Event, Fact, FaultFact, FaultIndex};
 
 /// The local view of the cluster at the other end of the inter-cluster link.
 pub struct RemoteCluster {
@@ -51,7 +51,7 @@ fn is_colocated(other: &str, client: &str) -> bool {
 /// Returns a cluster ID in Kafka's format (16 bytes in Base64) whose text contains the cluster's name.
 pub(crate) fn cluster_id(name: &str) -> String {
     // The checksum distinguishes long names. The last character encodes only two bits, and `A` leaves the padding bits at zero.
-    let checksum = tribunal::record::digest(None, Some(name.as_bytes())).0 & 0xffff;
+    let checksum = tribunal_core::record::digest(None, Some(name.as_bytes())).0 & 0xffff;
     format!("Tribunal-{name:-<8.8}{checksum:04x}A")
 }
 

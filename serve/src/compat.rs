@@ -18,12 +18,12 @@ use std::panic::Location;
 use std::path::Path;
 use std::rc::Rc;
 
-use tribunal::event::{Event, FaultIndex, Names, RunFacts};
-use tribunal::ids::ProcessId;
-use tribunal::live::external_clients::{ExchangeStatus, Gateway};
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::{Trace, TraceError};
+use tribunal_core::event::{Event, FaultIndex, Names, RunFacts};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::external_clients::{ExchangeStatus, Gateway};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::{Trace, TraceError};
 
 use crate::application::{self, Observations};
 use crate::host::Host;

@@ -8,11 +8,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use tribunal::event::ConnectionNumber;
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::protocol::Response;
-use tribunal::security::Identity;
-use tribunal::time::Instant;
+use tribunal_core::event::ConnectionNumber;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::protocol::Response;
+use tribunal_core::security::Identity;
+use tribunal_core::time::Instant;
 use tribunal_wire::{RequestHeader, response_header};
 
 use crate::apis::{ApiSupport, api_support};

@@ -3,7 +3,7 @@
 //! The simulator models only the configuration keys that affect the simulation. External clients expect every configuration key to
 //! exist, with Kafka's types and Kafka's error messages for invalid values. The definitions come from the table in [`known`].
 
-use tribunal::config::{GroupTimings, Owner, known};
+use tribunal_core::config::{GroupTimings, Owner, known};
 
 const DOCUMENTATION: &str = include_str!("../data/kafka-config/4.3.0-documentation.tsv");
 

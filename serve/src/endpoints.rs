@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::str::FromStr;
 
 use thiserror::Error;
-use tribunal::ids::BrokerId;
+use tribunal_core::ids::BrokerId;
 
 /// An error that occurs while assigning addresses to the brokers.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

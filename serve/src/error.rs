@@ -1,6 +1,6 @@
 //! The error type of the control port and the test runner.
 
-use tribunal::scenario::ScenarioError;
+use tribunal_core::scenario::ScenarioError;
 
 /// The reason why a control port or a test could not start.
 #[derive(Debug, thiserror::Error)]

@@ -9,8 +9,8 @@ use crate::{Host, WakeHandle};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::Path;
-use tribunal::event::FaultIndex;
-use tribunal::scenario::Scenario;
+use tribunal_core::event::FaultIndex;
+use tribunal_core::scenario::Scenario;
 
 #[doc(hidden)]
 impl WakeHandle {

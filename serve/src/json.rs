@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
-use tribunal::check::Violation;
-use tribunal::check::client_summary::{ClientSummary, Health, MissingRecords, ShareGroupSummary, SkippedRecords, Span, TopicLag};
-use tribunal::error::ErrorCode;
-use tribunal::event::Names;
-use tribunal::trial::diagnosis::{Diagnosis, Incident, Trigger};
-use tribunal::{FailureReason, Verdict};
+use tribunal_core::check::Violation;
+use tribunal_core::check::client_summary::{
+    ClientSummary, Health, MissingRecords, ShareGroupSummary, SkippedRecords, Span, TopicLag,
+};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::Names;
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident, Trigger};
+use tribunal_core::{FailureReason, Verdict};
 
 /// Returns the `diagnosis` array of every command's JSON output.
 pub fn diagnosis_json(diagnosis: &Diagnosis) -> Value {

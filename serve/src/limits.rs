@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use tribunal::config::Owner;
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::protocol::ConfigResource;
-use tribunal::sim::world::World;
-use tribunal::time::Duration;
+use tribunal_core::config::Owner;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::protocol::ConfigResource;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Duration;
 
 use crate::definitions;
 use crate::security::{MECHANISMS_KEY, PortSecurity};

@@ -1,9 +1,9 @@
 //! Starts serving a cluster by opening the brokers' ports and running the session in real time.
 
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::live::Live;
-use tribunal::live::external_clients::Gateway;
-use tribunal::time::Timestamp;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::live::Live;
+use tribunal_core::live::external_clients::Gateway;
+use tribunal_core::time::Timestamp;
 
 use crate::limits::HostSettings;
 use crate::security::{ClientSecurity, MECHANISMS_KEY, PortSecurity, Protection};

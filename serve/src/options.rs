@@ -1,7 +1,7 @@
 //! Options that define a served cluster without a scenario file, or that change a scenario's cluster.
 
-use tribunal::live::Live;
-use tribunal::scenario::{Document, Scenario, ScenarioError};
+use tribunal_core::live::Live;
+use tribunal_core::scenario::{Document, Scenario, ScenarioError};
 
 use crate::control::{ControlError, TopicOptions, create_internal_topics, create_topic};
 

@@ -7,9 +7,9 @@ use std::rc::Rc;
 
 use mio::net::TcpListener;
 use mio::{Interest, Poll, Token};
-use tribunal::ids::BrokerId;
-use tribunal::sim::external_clients::Reachable;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::ids::BrokerId;
+use tribunal_core::sim::external_clients::Reachable;
+use tribunal_core::time::{Duration, Instant};
 
 use crate::sessions::FetchSessions;
 use crate::socket::Socket;

@@ -11,14 +11,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal::error::ErrorCode;
-use tribunal::event::{Acks, ClientFact, ConnectionNumber, Event, Fact, RunFacts, SentRecord};
-use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, SendId, TopicPartition};
-use tribunal::protocol::{ProduceRequest, ProduceResponse, Response};
-use tribunal::record::{BatchHeader, RecordBatch, digest};
-use tribunal::sim::world::World;
-use tribunal::trace::stream::TraceStream;
-use tribunal::trace::{Trace, TraceError};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{Acks, ClientFact, ConnectionNumber, Event, Fact, RunFacts, SentRecord};
+use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId, SendId, TopicPartition};
+use tribunal_core::protocol::{ProduceRequest, ProduceResponse, Response};
+use tribunal_core::record::{BatchHeader, RecordBatch, digest};
+use tribunal_core::sim::world::World;
+use tribunal_core::trace::stream::TraceStream;
+use tribunal_core::trace::{Trace, TraceError};
 
 /// The maximum trace size in bytes. A trace of this size holds a few million events and is still small enough for `tribunal watch`
 /// to open.

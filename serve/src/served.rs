@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::JoinHandle;
 
-use tribunal::live::{ClusterDefinition, Live};
-use tribunal::scenario::{Document, Scenario};
-use tribunal::time::Duration;
-use tribunal::trial::diagnosis::Diagnosis;
-use tribunal::trial::verdict::{FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_core::live::{ClusterDefinition, Live};
+use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::time::Duration;
+use tribunal_core::trial::diagnosis::Diagnosis;
+use tribunal_core::trial::verdict::{FailureKind, FailureReason, Requirements, Verdict};
 
 use crate::application::MonitoredHost;
 use crate::control::{

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::protocol::{FetchPartition, FetchedPartition};
+use tribunal_core::protocol::{FetchPartition, FetchedPartition};
 use tribunal_wire::Uuid;
 
 use crate::cluster::{code, error_to_wire};
@@ -149,7 +149,7 @@ impl FetchSessions {
 
 #[cfg(test)]
 mod tests {
-    use tribunal::ids::{Offset, TopicPartition};
+    use tribunal_core::ids::{Offset, TopicPartition};
 
     use super::*;
 
@@ -171,7 +171,7 @@ mod tests {
     }
 
     fn rejected() -> FetchedPartition {
-        FetchedPartition::from_error(TopicPartition::default(), tribunal::error::ErrorCode::UnknownTopicId, None)
+        FetchedPartition::from_error(TopicPartition::default(), tribunal_core::error::ErrorCode::UnknownTopicId, None)
     }
 
     fn offsets(partitions: &[CachedPartition]) -> Vec<(i32, u64)> {

@@ -43,7 +43,7 @@ impl WakeHandle {
         self.is_wake_pending.load(Ordering::Relaxed)
     }
 
-    /// Makes [`Live::serve`](tribunal::live::Live::serve) return.
+    /// Makes [`Live::serve`](tribunal_core::live::Live::serve) return.
     pub fn wake(&self) {
         self.is_wake_pending.store(true, Ordering::Relaxed);
         match &*self.target {

@@ -1,7 +1,7 @@
 //! The `tribunal` library without the book and the optional modules. Applications should depend on `tribunal`, which re-exports
 //! everything in this crate.
 //!
-//! The crates of the program depend on this crate under the name `tribunal`, so editing the book does not recompile them.
+//! The crates of the program depend on this crate directly, so editing the book does not recompile them.
 
 mod compat;
 #[doc(hidden)]

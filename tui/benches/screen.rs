@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Instant as Wall;
 
 use ratatui_core::layout::Rect;
-use tribunal::ids::Step;
-use tribunal::scenario::{self, Scenario};
-use tribunal::sim::host::{RunOptions, Session};
-use tribunal::trace::{Recorder, Trace};
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::{self, Scenario};
+use tribunal_core::sim::host::{RunOptions, Session};
+use tribunal_core::trace::{Recorder, Trace};
 use tribunal_tui::screen::{Model, Recording, ScreenMessage, ViewKind, frame, update};
 
 /// The benchmark uses the same allocator as the `tribunal` binary.

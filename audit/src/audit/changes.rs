@@ -5,11 +5,11 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use tribunal::config::{AutoOffsetReset, ConsumerConfig, GroupProtocol, ProducerConfig, Release, TopicConfig};
-use tribunal::event::Acks;
-use tribunal::protocol::NewTopic;
-use tribunal::scenario::{ConsumerSpec, ProcessingGuarantee};
-use tribunal::time::Duration;
+use tribunal_core::config::{AutoOffsetReset, ConsumerConfig, GroupProtocol, ProducerConfig, Release, TopicConfig};
+use tribunal_core::event::Acks;
+use tribunal_core::protocol::NewTopic;
+use tribunal_core::scenario::{ConsumerSpec, ProcessingGuarantee};
+use tribunal_core::time::Duration;
 
 use super::placement::max_replicas_per_rack;
 use super::subject::{AuditedCluster, effective_config, has_short_retention};
@@ -406,7 +406,7 @@ mod tests {
     /// Apache Kafka accepted each line of the data file, so a new or altered change must be tried on Kafka too.
     #[test]
     fn every_change_was_validated_by_kafka() {
-        let scenario = tribunal::scenario::Scenario::read(include_str!("../../tests/data/changes/weak.toml"), "weak")
+        let scenario = tribunal_core::scenario::Scenario::read(include_str!("../../tests/data/changes/weak.toml"), "weak")
             .expect("the scenario is valid");
         let cluster = Subject::new(&scenario).and_then(|subject| subject.with_settings(&[])).expect("the scenario has topics");
         let mut lines = BTreeSet::new();

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::check::client_summary::{ClientSummary, MissingRecords};
-use tribunal::scenario::Scenario;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::fingerprint::Fingerprint;
-use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
-use tribunal::trial::reporting::scenario_digest;
 use tribunal_console::problem::Problem;
+use tribunal_core::check::client_summary::{ClientSummary, MissingRecords};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::fingerprint::Fingerprint;
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
+use tribunal_core::trial::reporting::scenario_digest;
 
 use super::observer::Observer;
 use super::plan::{RECOVERY_TIMES, RunPlan};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::Release;
+use tribunal_core::config::Release;
 
 use super::Setting;
 use super::subject::{AuditedCluster, Subject, effective_config};

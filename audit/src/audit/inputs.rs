@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::Owner;
-use tribunal::scenario::{Document, Scenario};
+use tribunal_core::config::Owner;
+use tribunal_core::scenario::{Document, Scenario};
 
 use super::overrides::OWNERS;
 use crate::import::{Defect, Gap, unmodeled_settings};

@@ -24,11 +24,11 @@ mod targets;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use tribunal::time::Duration;
-use tribunal::trace::fingerprint::Fingerprint;
-use tribunal::trial::diagnosis::Incident;
-use tribunal::trial::explore::{Plan, explore};
 use tribunal_console::problem::Problem;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::fingerprint::Fingerprint;
+use tribunal_core::trial::diagnosis::Incident;
+use tribunal_core::trial::explore::{Plan, explore};
 
 use crate::import::{Defect, Gap};
 pub use damage::Damage;

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::check::{CustomCheck, RunState};
-use tribunal::event::{ClientFact, ControllerFact, Event, Fact};
-use tribunal::ids::{BrokerId, Digest, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
-use tribunal::trace::fingerprint::RunDigest;
-use tribunal::trial::{Outcome, Trial};
+use tribunal_core::check::{CustomCheck, RunState};
+use tribunal_core::event::{ClientFact, ControllerFact, Event, Fact};
+use tribunal_core::ids::{BrokerId, Digest, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::fingerprint::RunDigest;
+use tribunal_core::trial::{Outcome, Trial};
 
 #[derive(Debug, Default)]
 pub(super) struct Observer {

@@ -4,9 +4,9 @@
 //! consumer, and `brokers`, `controllers`, `racks` and `storage` change the servers. The values are written into the scenario, so a
 //! saved run needs no options.
 
-use tribunal::config::{Owner, Variants};
-use tribunal::scenario::{Document, Literal};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Owner, Variants};
+use tribunal_core::scenario::{Document, Literal};
 
 use super::subject::parse_scenario;
 

@@ -9,10 +9,10 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::scenario::{ConsumerSpec, Document, Literal, format_time};
-use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::scenario::{ConsumerSpec, Document, Literal, format_time};
+use tribunal_core::time::Duration;
 
 use super::Failure;
 use super::observer::Observer;

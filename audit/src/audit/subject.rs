@@ -6,19 +6,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::config::{Profile, Release, TopicConfig};
-use tribunal::event::counted;
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::protocol::NewTopic;
-use tribunal::scenario::{Document, Literal, Scenario};
-use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Profile, Release, TopicConfig};
+use tribunal_core::event::counted;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::protocol::NewTopic;
+use tribunal_core::scenario::{Document, Literal, Scenario};
+use tribunal_core::time::Duration;
 
 use super::inputs;
 use super::placement::{max_replicas_per_rack, riskiest_partitions, spread_replicas};
 use super::{Setting, overrides};
 use crate::import::{Defect, Gap, Notes};
-use tribunal::config::ProducerConfig;
+use tribunal_core::config::ProducerConfig;
 
 const RETAINED_KEYS: [&str; 12] = [
     "audit",

@@ -6,8 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use tribunal::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, offsets_partition};
-use tribunal::ids::{BrokerId, ProcessId};
+use tribunal_core::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, offsets_partition};
+use tribunal_core::ids::{BrokerId, ProcessId};
 
 use super::observer::Observer;
 use super::placement::max_replicas_per_rack;

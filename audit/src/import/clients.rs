@@ -4,10 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::config::Owner;
-use tribunal::protocol::QuotaEntity;
-use tribunal::scenario::is_reserved;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
+use tribunal_core::protocol::QuotaEntity;
+use tribunal_core::scenario::is_reserved;
 
 use super::inventory::{BACKGROUND_COMMIT, ClientFile, Inventory, Location, last_entry};
 use super::notes::Notes;

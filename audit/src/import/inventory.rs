@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::rc::Rc;
 
-use tribunal::config::{Owner, Release};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Owner, Release};
 
 use super::notes::Notes;
 

@@ -20,9 +20,9 @@ mod variables;
 
 use std::path::PathBuf;
 
-use tribunal::config::{ExtraBrokerConfig, Owner, Release};
-use tribunal::scenario::{Document, Scenario};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{ExtraBrokerConfig, Owner, Release};
+use tribunal_core::scenario::{Document, Scenario};
 
 pub use findings::{Defect, Gap, SettingSource};
 pub use formats::{FILE_BYTES_MAX, is_scenario};

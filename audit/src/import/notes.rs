@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::counted;
 use tribunal_console::output::escape_line;
 use tribunal_console::text::wrapped;
+use tribunal_core::event::counted;
 
 use super::findings::{Defect, Gap, SettingSource};
 use super::inventory::{Entry, Location};

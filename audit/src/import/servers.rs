@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::config::{Owner, Release};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Owner, Release};
 
 use super::inventory::{Entry, Inventory, Location, ServerFile, last_entry};
 use super::notes::Notes;

@@ -6,11 +6,11 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tribunal::record::digest;
-use tribunal::trace::Trace;
 use tribunal_console::files;
 use tribunal_console::problem::Problem;
 use tribunal_console::search::application::has_passed;
+use tribunal_core::record::digest;
+use tribunal_core::trace::Trace;
 
 use super::launcher::{Launcher, finish};
 use crate::learn::exercise::{Goal, GoalOptions};
@@ -79,7 +79,7 @@ fn write_inputs(exercise: &Exercise, launcher: &Launcher, directory: &Path) -> R
 }
 
 /// Returns a run that the student can open once the report has saved its trace.
-pub(super) fn recorded_run(exercise: &Exercise, trace: Trace, at: Option<tribunal::ids::Step>) -> RunSpec {
+pub(super) fn recorded_run(exercise: &Exercise, trace: Trace, at: Option<tribunal_core::ids::Step>) -> RunSpec {
     RunSpec {
         story: format!("{}.trace", exercise.id),
         seed: 0,

@@ -8,7 +8,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
-use tribunal::event::keys::one_line;
+use tribunal_core::event::keys::one_line;
 use tribunal_serve::instances::ProcessGroup;
 
 use crate::learn::answer_files;

@@ -4,8 +4,8 @@
 //! ACL patterns instead, which covers every possible name.
 
 use serde::Deserialize;
-use tribunal::scenario::{Scenario, ScenarioError};
-use tribunal::security::Acl;
+use tribunal_core::scenario::{Scenario, ScenarioError};
+use tribunal_core::security::Acl;
 
 /// Bounds on the allow ACLs of one user. Both bounds are written like the value of the setting `user.NAME.acls`.
 #[derive(Clone, Debug, Deserialize)]
@@ -44,7 +44,7 @@ fn first_not_implied<'a>(acls: &'a [Acl], by: &[Acl]) -> Option<&'a Acl> {
 /// Returns whether `broad` allows everything that `narrow` allows.
 fn implies(broad: &Acl, narrow: &Acl) -> bool {
     // A literal name such as `orders` covers the name of the prefix `orders*`, but not the longer names that the prefix matches.
-    let is_literal = !broad.is_prefixed && broad.name != tribunal::security::WILDCARD;
+    let is_literal = !broad.is_prefixed && broad.name != tribunal_core::security::WILDCARD;
     broad.matches_resource(narrow.kind, &narrow.name)
         && !(is_literal && narrow.is_prefixed)
         && broad.matches_operation(narrow.operation)

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
-use tribunal::config::nearest;
-use tribunal::scenario::fault_kinds::{FaultKind, is_timing_key};
-use tribunal::scenario::{Scenario, ScenarioError};
+use tribunal_core::config::nearest;
+use tribunal_core::scenario::fault_kinds::{FaultKind, is_timing_key};
+use tribunal_core::scenario::{Scenario, ScenarioError};
 
 use super::exercise::Exercise;
 use super::shop;
@@ -255,7 +255,7 @@ fn parse_settings(
     let mut settings: Vec<(String, String)> = Vec::new();
     for entry in entries(given) {
         // An answer that was saved earlier may use the former name of a setting.
-        if !exercise.may.set.contains(&tribunal::scenario::current_setting_name(entry.key)) {
+        if !exercise.may.set.contains(&tribunal_core::scenario::current_setting_name(entry.key)) {
             // Setting keys contain dots, so TOML parses an unquoted key as nested tables.
             let is_split = matches!(entry.value, DeValue::Table(_));
             let all = exercise.may.set.iter().map(String::as_str);

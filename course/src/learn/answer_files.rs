@@ -5,8 +5,8 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
-use tribunal::encoding::read_text;
 use tribunal_console::files;
+use tribunal_core::encoding::read_text;
 
 use super::exercise::Exercise;
 use super::project::Project;

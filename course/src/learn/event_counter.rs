@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use tribunal::event::{Acks, ClientFact, Event, Fact, LogFact, NetworkFact};
-use tribunal::ids::Step;
-use tribunal::trace::Trace;
+use tribunal_core::event::{Acks, ClientFact, Event, Fact, LogFact, NetworkFact};
+use tribunal_core::ids::Step;
+use tribunal_core::trace::Trace;
 
 /// A kind of event that the grader counts in a run's trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

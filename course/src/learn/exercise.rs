@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use tribunal::config::nearest;
-use tribunal::scenario::{Scenario, ScenarioError, embedded};
+use tribunal_core::config::nearest;
+use tribunal_core::scenario::{Scenario, ScenarioError, embedded};
 
 use super::acls::AclBounds;
 use super::answer::AnswerSource;

@@ -6,17 +6,17 @@ mod report;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use tribunal::check::{self, ClientSummary, Status};
-use tribunal::choice::Randomness;
-use tribunal::guide::Guide;
-use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::{Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::Trace;
-use tribunal::trace::narration::fault::event_text;
-use tribunal::trial::explore::{Plan, explore};
-use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason};
-use tribunal::trial::{Outcome, Trial};
+use tribunal_core::check::{self, ClientSummary, Status};
+use tribunal_core::choice::Randomness;
+use tribunal_core::guide::Guide;
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::scenario::{Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::Trace;
+use tribunal_core::trace::narration::fault::event_text;
+use tribunal_core::trial::explore::{Plan, explore};
+use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason};
+use tribunal_core::trial::{Outcome, Trial};
 
 use super::answer::{AnswerSource, StudentAnswer};
 use super::exercise::{Exercise, ExpectedValue, Goal, built_in_scenario};

@@ -8,13 +8,13 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use tribunal::error::ErrorCode;
-use tribunal::event::{ClientFact, Fact, counted};
-use tribunal::scenario::ScenarioError;
-use tribunal::time::Duration;
-use tribunal::trace::Trace;
-use tribunal::trace::metrics::{self, Sample, Value};
-use tribunal::trial::Trial;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{ClientFact, Fact, counted};
+use tribunal_core::scenario::ScenarioError;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::Trace;
+use tribunal_core::trace::metrics::{self, Sample, Value};
+use tribunal_core::trial::Trial;
 
 use super::answer::StudentAnswer;
 use super::exercise::{Exercise, Goal, WrongAnswer};
@@ -199,7 +199,7 @@ fn client_errors(trace: &Trace) -> Vec<String> {
             ClientFact::PollOverdue { .. } => "max.poll.interval.ms exceeded".to_owned(),
             ClientFact::RecordFailed { .. } => "processing failed".to_owned(),
             ClientFact::TruncationDetected { .. } => "log truncation detected".to_owned(),
-            ClientFact::PositionSet { why: tribunal::event::PositionReason::Reset, .. } => "offset out of range".to_owned(),
+            ClientFact::PositionSet { why: tribunal_core::event::PositionReason::Reset, .. } => "offset out of range".to_owned(),
             _ => continue,
         };
         errors.entry((names.process(event.process).into_owned(), text)).or_insert((event.at, 0_u64)).1 += 1;

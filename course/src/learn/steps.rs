@@ -1,11 +1,11 @@
 //! Selects up to two steps of a run that explain a failed goal.
 
-use tribunal::check::CheckResult;
-use tribunal::event::{ClientFact, Event, Fact, FaultFact, GroupFact};
-use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
-use tribunal::trace::{Trace, cause, record_history};
+use tribunal_core::check::CheckResult;
+use tribunal_core::event::{ClientFact, Event, Fact, FaultFact, GroupFact};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::{Trace, cause, record_history};
 
 use super::condition;
 

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use tribunal::trace::PROGRAM;
+use tribunal_core::trace::PROGRAM;
 
 use super::answer_files;
 use super::exercise::Exercise;

@@ -1,11 +1,11 @@
 //! DescribeAcls, CreateAcls and DeleteAcls. Source: Kafka's `AclApis`, `AclControlManager`.
 
-use tribunal::error::ErrorCode;
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::{
     CreateAclsRequest as CreateQuery, CreateAclsResponse as CreateReply, DeleteAclsRequest as DeleteQuery,
     DeleteAclsResponse as DeleteReply, DescribeAclsRequest as DescribeQuery, DescribeAclsResponse as DescribeReply,
 };
-use tribunal::security::{Acl, AclFilter, CLUSTER_NAME, NameMatch, Operation, ResourceKind};
+use tribunal_core::security::{Acl, AclFilter, CLUSTER_NAME, NameMatch, Operation, ResourceKind};
 use tribunal_wire::messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
 use tribunal_wire::messages::delete_acls::{
     DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,

@@ -3,10 +3,10 @@
 //! Kafka differs: Kafka can move a replica between log directories, but the simulator cannot. A request succeeds if it names the
 //! replica's current directory. Any other directory is rejected as if it were cordoned (KIP-1066).
 
-use tribunal::config::Value as _;
-use tribunal::error::ErrorCode;
-use tribunal::protocol::{MetadataRequest, MetadataResponse};
-use tribunal::security::Operation;
+use tribunal_core::config::Value as _;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::{MetadataRequest, MetadataResponse};
+use tribunal_core::security::Operation;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse,

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{LeaderEpoch, Offset, PartitionIndex};
+use tribunal_core::protocol::{
     FetchedOffset, MemberEpoch, NamedPartition, OffsetCommitRequest as CommitQuery, OffsetCommitResponse as CommitReply,
     OffsetDeleteRequest as DeleteQuery, OffsetDeleteResponse as DeleteReply, OffsetFetchRequest as FetchQuery,
     OffsetFetchResponse as FetchReply, OffsetToCommit,
 };
-use tribunal::security::{Operation, ResourceKind};
+use tribunal_core::security::{Operation, ResourceKind};
 use tribunal_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };

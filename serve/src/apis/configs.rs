@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use tribunal::config::{Owner, known};
-use tribunal::error::ErrorCode;
-use tribunal::protocol::{
+use tribunal_core::config::{Owner, known};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::{
     ConfigChange, ConfigResource, DescribeConfigsRequest as DescribeQuery, DescribeConfigsResponse as DescribeReply,
     DescribedConfig, IncrementalAlterConfigsRequest as AlterQuery, IncrementalAlterConfigsResponse as AlterReply,
 };
-use tribunal::security::{Operation, ResourceKind};
+use tribunal_core::security::{Operation, ResourceKind};
 use tribunal_wire::messages::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use tribunal_wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig, IncrementalAlterConfigsRequest,

@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tribunal::coordinator::group::consumer::{
+use tribunal_core::coordinator::group::consumer::{
     ClassicMemberMetadata, ConsumerRecord, CurrentAssignment, MemberMetadata, MemberState,
 };
-use tribunal::ids::{TopicId, TopicPartition};
-use tribunal::time::Duration;
+use tribunal_core::ids::{TopicId, TopicPartition};
+use tribunal_core::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::group_records as wire;
 
@@ -148,8 +148,8 @@ fn millis(time: Duration) -> i32 {
 mod tests {
     use std::sync::Arc;
 
-    use tribunal::coordinator::group::consumer::GroupEpoch;
-    use tribunal::ids::PartitionIndex;
+    use tribunal_core::coordinator::group::consumer::GroupEpoch;
+    use tribunal_core::ids::PartitionIndex;
 
     use super::*;
 

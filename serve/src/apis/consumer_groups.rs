@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{PartitionIndex, TopicId, TopicPartition};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{PartitionIndex, TopicId, TopicPartition};
+use tribunal_core::protocol::{
     ConsumerGroupDescribeRequest as DescribeQuery, ConsumerGroupDescribeResponse as DescribeReply,
     ConsumerGroupHeartbeatRequest as BeatQuery, ConsumerGroupHeartbeatResponse as BeatReply, DescribedGroup as GroupReply,
     DescribedMember, NamedPartition,
 };
-use tribunal::security::{Operation, ResourceKind};
+use tribunal_core::security::{Operation, ResourceKind};
 use tribunal_wire::messages::consumer_group_describe::{
     Assignment as Described, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedGroup, Member,
     TopicPartitions as DescribedPartitions,

@@ -8,12 +8,12 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::{Key, Lookup, Owner, SYNONYMS};
-use tribunal::error::ErrorCode;
-use tribunal::protocol::{
+use tribunal_core::config::{Key, Lookup, Owner, SYNONYMS};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::{
     ConfigResource, ConfigSource, DescribeConfigsRequest as DescribeQuery, DescribeConfigsResponse as DescribeReply,
 };
-use tribunal::security::Operation;
+use tribunal_core::security::Operation;
 use tribunal_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult,
     DescribeConfigsSynonym,
@@ -161,7 +161,7 @@ impl ConfigLayers<'_> {
     fn undefined_entries(&self, resource: &ConfigResource, source: ConfigSource) -> Vec<DescribeConfigsResourceResult> {
         let undefined = self.0.image.config_of(resource).filter(|(key, _)| definitions::find(Owner::Broker, key).is_none());
         undefined
-            .map(|(key, value)| redact_if(tribunal::config::known::is_sensitive(key), stored_entry(key, value, source)))
+            .map(|(key, value)| redact_if(tribunal_core::config::known::is_sensitive(key), stored_entry(key, value, source)))
             .collect()
     }
 

@@ -7,8 +7,8 @@
 //!
 //! The telemetry APIs are not advertised, because Kafka advertises them only if a metrics plugin is installed (KIP-714).
 
-use tribunal::error::ErrorCode;
-use tribunal::security::{ANONYMOUS, Identity, Operation};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::security::{ANONYMOUS, Identity, Operation};
 use tribunal_wire::messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use tribunal_wire::messages::describe_delegation_token::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
 use tribunal_wire::messages::expire_delegation_token::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};

@@ -7,11 +7,11 @@
 //! Source: Kafka's `ReplicationControlManager`, `StripedReplicaPlacer`, `ConfigurationControlManager`, `FeatureControlManager`,
 //! `Topic`.
 
-use tribunal::config::{GroupTimings, Owner, SYNONYMS, known};
-use tribunal::controller::{CLUSTER_PARTITIONS_MAX, is_legal_topic_name};
-use tribunal::error::ErrorCode;
-use tribunal::ids::BrokerId;
-use tribunal::protocol::{ConfigResource, MorePartitions, NamedPartition, NewTopic};
+use tribunal_core::config::{GroupTimings, Owner, SYNONYMS, known};
+use tribunal_core::controller::{CLUSTER_PARTITIONS_MAX, is_legal_topic_name};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::BrokerId;
+use tribunal_core::protocol::{ConfigResource, MorePartitions, NamedPartition, NewTopic};
 
 use crate::cluster::ClusterView;
 use crate::definitions;

@@ -4,8 +4,8 @@
 //!
 //! Source: Kafka's `KafkaApis`, `ReplicaManager`, `OffsetMetadataManager`, `AddPartitionsToTxnManager`.
 
-use tribunal::error::ErrorCode;
-use tribunal::protocol::Response;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::Response;
 use tribunal_wire::Version;
 
 use crate::call::CallPlan;

@@ -4,15 +4,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use tribunal::config::IsolationLevel;
-use tribunal::error::ErrorCode;
-use tribunal::event::OFFSETS_TOPIC;
-use tribunal::ids::{BrokerId, Offset, TopicPartition};
-use tribunal::protocol::{
+use tribunal_core::config::IsolationLevel;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::OFFSETS_TOPIC;
+use tribunal_core::ids::{BrokerId, Offset, TopicPartition};
+use tribunal_core::protocol::{
     FetchPartition, FetchRequest as Query, FetchResponse as Reply, FetchedPartition, LeaderIdAndEpoch as Leader,
 };
-use tribunal::security::Operation;
-use tribunal::time::Duration;
+use tribunal_core::security::Operation;
+use tribunal_core::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint,

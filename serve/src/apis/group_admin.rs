@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::event::{GroupKind, GroupState};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{GroupKind, GroupState};
+use tribunal_core::protocol::{
     DeleteGroupsRequest as DeleteQuery, DeleteGroupsResponse as DeleteReply, DescribeGroupsRequest as DescribeQuery,
     DescribeGroupsResponse as DescribeReply, DescribedGroup as GroupReply, DescribedMember, ListGroupsRequest as ListQuery,
     ListGroupsResponse as ListReply,
 };
-use tribunal::security::ResourceKind;
+use tribunal_core::security::ResourceKind;
 use tribunal_wire::Version;
 use tribunal_wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 use tribunal_wire::messages::describe_groups::{

@@ -6,13 +6,13 @@
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 
 use bytes::Bytes;
-use tribunal::coordinator::group::classic::{GroupMetadataMember, GroupMetadataValue};
-use tribunal::coordinator::offsets::StoredOffset;
-use tribunal::coordinator::records::GroupRecord;
-use tribunal::ids::LeaderEpoch;
-use tribunal::protocol::{NamedPartition, Subscription};
-use tribunal::record::{Record, RecordBatch, encode};
-use tribunal::time::Duration;
+use tribunal_core::coordinator::group::classic::{GroupMetadataMember, GroupMetadataValue};
+use tribunal_core::coordinator::offsets::StoredOffset;
+use tribunal_core::coordinator::records::GroupRecord;
+use tribunal_core::ids::LeaderEpoch;
+use tribunal_core::protocol::{NamedPartition, Subscription};
+use tribunal_core::record::{Record, RecordBatch, encode};
+use tribunal_core::time::Duration;
 use tribunal_wire::messages::group_records::{
     GroupMetadataKey, GroupMetadataValue as WireGroup, MemberMetadata, OffsetCommitKey, OffsetCommitValue,
 };

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::event::{InstanceId, MemberId};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{InstanceId, MemberId};
+use tribunal_core::protocol::{
     CoordinatorType, FindCoordinatorRequest as FindQuery, FindCoordinatorResponse as FindReply, HeartbeatRequest as BeatQuery,
     HeartbeatResponse as BeatReply, JoinGroupRequest as JoinQuery, JoinGroupResponse as JoinReply, LeaveGroupRequest as LeaveQuery,
     LeaveGroupResponse as LeaveReply, SyncGroupRequest as SyncQuery, SyncGroupResponse as SyncReply,
@@ -35,7 +35,7 @@ pub(super) fn find_coordinator(request: FindCoordinatorRequest, call: &ClientCal
             // Only brokers may look for a share coordinator, and the simulated brokers do not send this request.
             let auth_error = call
                 .cluster
-                .authorize_cluster(tribunal::security::Operation::ClusterAction)
+                .authorize_cluster(tribunal_core::security::Operation::ClusterAction)
                 .err()
                 .filter(|_| request.key_type == 2);
             let rejected = keys.into_iter().map(|key| not_found(key, auth_error.unwrap_or(ErrorCode::InvalidRequest))).collect();

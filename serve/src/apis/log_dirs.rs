@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::Value as _;
-use tribunal::ids::LogDirectory;
-use tribunal::protocol::{MetadataRequest, MetadataResponse};
-use tribunal::security::Operation;
+use tribunal_core::config::Value as _;
+use tribunal_core::ids::LogDirectory;
+use tribunal_core::protocol::{MetadataRequest, MetadataResponse};
+use tribunal_core::security::Operation;
 use tribunal_wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };

@@ -9,8 +9,8 @@
 //! Source: Kafka's `ConsumerProtocol`.
 
 use bytes::Bytes;
-use tribunal::ids::PartitionIndex;
-use tribunal::protocol::{NamedPartition, Subscription};
+use tribunal_core::ids::PartitionIndex;
+use tribunal_core::protocol::{NamedPartition, Subscription};
 use tribunal_wire::{Reader, Version, Wire as _, WireError};
 
 /// The prefix that marks a fake topic name, which is used to store an opaque payload. No real topic name can contain this

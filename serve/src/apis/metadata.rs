@@ -1,10 +1,10 @@
 //! The Metadata, DescribeCluster and DescribeTopicPartitions APIs, which report broker addresses, topics, partitions and leaders.
 
-use tribunal::error::ErrorCode;
-use tribunal::event::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
-use tribunal::ids::{BrokerId, BrokerSet};
-use tribunal::protocol::{MetadataPartition, MetadataRequest as Query, MetadataResponse as Reply, MetadataTopic};
-use tribunal::security::{CLUSTER_NAME, Operation, ResourceKind};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
+use tribunal_core::ids::{BrokerId, BrokerSet};
+use tribunal_core::protocol::{MetadataPartition, MetadataRequest as Query, MetadataResponse as Reply, MetadataTopic};
+use tribunal_core::security::{CLUSTER_NAME, Operation, ResourceKind};
 use tribunal_wire::messages::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use tribunal_wire::messages::describe_topic_partitions::{
     AnsweredCursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,

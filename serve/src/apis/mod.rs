@@ -183,7 +183,7 @@ fn by_topic<K: PartialEq, T>(items: impl Iterator<Item = (K, T)>) -> Vec<(K, Vec
 
 #[cfg(test)]
 mod tests {
-    use tribunal::scenario::response_fault_apis;
+    use tribunal_core::scenario::response_fault_apis;
     use tribunal_wire::NAMES;
 
     use super::*;

@@ -1,13 +1,13 @@
 //! ListOffsets and OffsetForLeaderEpoch.
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{LeaderEpoch, Offset};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{LeaderEpoch, Offset};
+use tribunal_core::protocol::{
     EndOffset, ListOffsetsPartition, ListOffsetsRequest as ListQuery, ListOffsetsResponse as ListReply, ListedOffset,
     OffsetForLeaderEpochRequest as EpochQuery, OffsetForLeaderEpochResponse as EpochReply, OffsetForLeaderPartition, OffsetSpec,
 };
-use tribunal::security::{Operation, ResourceKind};
-use tribunal::time::Timestamp;
+use tribunal_core::security::{Operation, ResourceKind};
+use tribunal_core::time::Timestamp;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::list_offsets::{
     ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,

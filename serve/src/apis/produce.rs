@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal::error::ErrorCode;
-use tribunal::event::Acks;
-use tribunal::ids::TopicPartition;
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::Acks;
+use tribunal_core::ids::TopicPartition;
+use tribunal_core::protocol::{
     LeaderIdAndEpoch as Leader, NamedPartition, ProducePartition, ProduceRequest as Query, ProduceResponse as Reply,
     ProducedPartition,
 };
-use tribunal::record::{BatchHeader, Compression, RecordBatch};
-use tribunal::security::{Operation, ResourceKind};
-use tribunal::time::Duration;
+use tribunal_core::record::{BatchHeader, Compression, RecordBatch};
+use tribunal_core::security::{Operation, ResourceKind};
+use tribunal_core::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::produce::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, ProduceRequest, ProduceResponse,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tribunal::ids::{ProducerEpoch, ProducerId, ProducerIdentity};
-use tribunal::protocol::{InitProducerIdRequest as Query, InitProducerIdResponse as Reply};
+use tribunal_core::ids::{ProducerEpoch, ProducerId, ProducerIdentity};
+use tribunal_core::protocol::{InitProducerIdRequest as Query, InitProducerIdResponse as Reply};
 use tribunal_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::call::{CallPlan, ClientCall};

@@ -8,12 +8,12 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use tribunal::error::ErrorCode;
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::{
     ConfigChange, ConfigResource, IncrementalAlterConfigsRequest as Query, IncrementalAlterConfigsResponse as Reply, QuotaEntity,
     QuotaName,
 };
-use tribunal::security::Operation;
+use tribunal_core::security::Operation;
 use tribunal_wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, AnsweredEntityData, AnsweredEntryData, EntityData, EntryData,
 };

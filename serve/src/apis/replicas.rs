@@ -1,15 +1,15 @@
 //! The admin APIs for replicas and the metadata quorum: ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments,
 //! DescribeQuorum and UpdateFeatures.
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, BrokerSet, PartitionIndex, ProcessId};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, BrokerSet, PartitionIndex, ProcessId};
+use tribunal_core::protocol::{
     AlterPartitionReassignmentsRequest as AlterQuery, AlterPartitionReassignmentsResponse as AlterReply,
     DescribeQuorumRequest as QuorumQuery, DescribeQuorumResponse as QuorumReply, ElectLeadersRequest as ElectQuery,
     ElectLeadersResponse as ElectReply, ElectionType, ItemResults, NamedPartition, Reassignment,
     UpdateFeaturesRequest as FeaturesQuery, UpdateFeaturesResponse as FeaturesReply,
 };
-use tribunal::security::Operation;
+use tribunal_core::security::Operation;
 use tribunal_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartitionResponse,
     ReassignableTopicResponse,
@@ -162,7 +162,7 @@ pub(super) fn describe_quorum(request: DescribeQuorumRequest, call: &ClientCall<
     }
     CallPlan::forward(QuorumQuery {}, move |sim_response: QuorumReply, _| {
         let node = |process: ProcessId| BrokerId::from_process(process).map_or(-1, BrokerId::to_wire);
-        let replica = |replica: &tribunal::protocol::QuorumReplica| ReplicaState {
+        let replica = |replica: &tribunal_core::protocol::QuorumReplica| ReplicaState {
             replica_id: node(replica.replica.voter),
             log_end_offset: replica.end.to_wire(),
             last_fetch_timestamp: replica.fetched_at.map_or(-1, |version| version.0),

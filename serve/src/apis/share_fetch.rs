@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, PartitionIndex, TopicId, TopicPartition};
-use tribunal::protocol::{self as simulated, AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, SharePartitionResult};
-use tribunal::time::Duration;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, PartitionIndex, TopicId, TopicPartition};
+use tribunal_core::protocol::{
+    self as simulated, AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, SharePartitionResult,
+};
+use tribunal_core::time::Duration;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::{share_acknowledge as acknowledge, share_fetch as fetch};
 

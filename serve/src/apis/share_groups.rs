@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{Offset, PartitionIndex};
-use tribunal::protocol::{self as simulated, DescribedGroup, DescribedMember, NamedPartition, ShareOffset};
-use tribunal::security::ResourceKind;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{Offset, PartitionIndex};
+use tribunal_core::protocol::{self as simulated, DescribedGroup, DescribedMember, NamedPartition, ShareOffset};
+use tribunal_core::security::ResourceKind;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::{
     alter_share_group_offsets as alter, delete_share_group_offsets as delete, describe_share_group_offsets as offsets,

@@ -1,13 +1,13 @@
 //! CreateTopics, DeleteTopics, CreatePartitions and DeleteRecords.
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, Offset, PartitionIndex};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, Offset, PartitionIndex};
+use tribunal_core::protocol::{
     CreatePartitionsRequest as PartitionsQuery, CreatePartitionsResponse as PartitionsReply, CreateTopicsRequest as CreateQuery,
     CreateTopicsResponse as CreateReply, CreatedTopic, DeleteRecordsRequest as RecordsQuery, DeleteRecordsResponse as RecordsReply,
     DeleteTopicsRequest as DeleteQuery, DeleteTopicsResponse as DeleteReply, ItemResults, MorePartitions, NamedPartition, NewTopic,
 };
-use tribunal::security::{Operation, ResourceKind};
+use tribunal_core::security::{Operation, ResourceKind};
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic, CreatePartitionsTopicResult,

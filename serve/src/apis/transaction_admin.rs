@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::event::TransactionFacts;
-use tribunal::ids::{Offset, TopicId, TopicPartition};
-use tribunal::pattern::Pattern;
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::TransactionFacts;
+use tribunal_core::ids::{Offset, TopicId, TopicPartition};
+use tribunal_core::pattern::Pattern;
+use tribunal_core::protocol::{
     DescribeProducersRequest as ProducersQuery, DescribeProducersResponse as ProducersReply,
     DescribeTransactionsRequest as DescribeQuery, DescribeTransactionsResponse as DescribeReply, DescribedProducer,
     ListTransactionsRequest as ListQuery, ListTransactionsResponse as ListReply, TransactionMarker as MarkerQuery,
     WriteTxnMarkersRequest as MarkersQuery, WriteTxnMarkersResponse as MarkersReply,
 };
-use tribunal::security::Operation;
+use tribunal_core::security::Operation;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::TopicPartition;
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::TopicPartition;
+use tribunal_core::protocol::{
     AddOffsetsToTxnRequest as OffsetsQuery, AddOffsetsToTxnResponse as OffsetsReply, AddPartitionsToTxnRequest as PartitionsQuery,
     AddPartitionsToTxnResponse as PartitionsReply, EndTxnRequest as EndQuery, EndTxnResponse as EndReply, Request,
     TransactionalProducer, TxnOffsetCommitRequest as CommitQuery, TxnOffsetCommitResponse as CommitReply,
 };
-use tribunal::security::{Operation, ResourceKind};
+use tribunal_core::security::{Operation, ResourceKind};
 use tribunal_wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use tribunal_wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,

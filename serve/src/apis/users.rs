@@ -8,11 +8,11 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::error::ErrorCode;
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::{
     AlterUserScramCredentialsRequest as AlterQuery, AlterUserScramCredentialsResponse as AlterReply, CredentialChange,
 };
-use tribunal::security::{Credential, Operation, ScramMechanism, Secret};
+use tribunal_core::security::{Credential, Operation, ScramMechanism, Secret};
 use tribunal_wire::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
 };

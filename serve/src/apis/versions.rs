@@ -1,8 +1,8 @@
 //! The ApiVersions API, which reports the supported APIs, their version ranges, and the finalized features.
 
-use tribunal::config::TransactionRules;
-use tribunal::error::ErrorCode;
-use tribunal::protocol::{MetadataRequest, MetadataResponse};
+use tribunal_core::config::TransactionRules;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::protocol::{MetadataRequest, MetadataResponse};
 use tribunal_wire::messages::api_versions::{
     ApiVersion, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };

@@ -1,8 +1,8 @@
 //! The AddRaftVoter and RemoveRaftVoter APIs, which change the voters of the metadata quorum (KIP-853).
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, VoterKey};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, VoterKey};
+use tribunal_core::protocol::{
     AddRaftVoterRequest as AddQuery, AddRaftVoterResponse as AddReply, RemoveRaftVoterRequest as RemoveQuery,
     RemoveRaftVoterResponse as RemoveReply,
 };

@@ -9,14 +9,14 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
-use tribunal::event::{GroupState, counted};
-use tribunal::ids::BrokerId;
-use tribunal::live::Live;
+use tribunal_core::event::{GroupState, counted};
+use tribunal_core::ids::BrokerId;
+use tribunal_core::live::Live;
 
 use super::{BrokerDescription, ClusterControl, ControlError, ControlErrorKind, GroupDescription, PartitionDescription};
 
 /// The time for which an application must be idle to count as done.
-const DONE_AFTER: tribunal::time::Duration = tribunal::time::Duration::from_secs(2);
+const DONE_AFTER: tribunal_core::time::Duration = tribunal_core::time::Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const FORMS: &str = "`100 records in orders`, `group packers is Stable`, `group packers has 2 members`, `group packers has no lag`, \
     `orders-0 has a leader`, `b2 leads orders-0`, `isr of orders-0 is 1,2`, `b1 fenced`, `b1 unfenced`, `cluster is healthy` or \

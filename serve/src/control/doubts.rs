@@ -1,9 +1,9 @@
 //! Finds the tests that pass without testing the application, and the failures that the cluster cannot be sure of.
 
-use tribunal::event::ApiKey;
-use tribunal::ids::ProcessId;
-use tribunal::live::Live;
-use tribunal::trial::verdict::{Allowance, FailureKind, Requirements, Verdict};
+use tribunal_core::event::ApiKey;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::Live;
+use tribunal_core::trial::verdict::{Allowance, FailureKind, Requirements, Verdict};
 
 use super::ClusterControl;
 

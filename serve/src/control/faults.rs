@@ -1,12 +1,12 @@
 //! Injects and ends the faults of a test.
 
 use serde::Serialize;
-use tribunal::event::FaultIndex;
-use tribunal::ids::ProcessId;
-use tribunal::live::Live;
-use tribunal::scenario::fault_kinds::missing_duration_key;
-use tribunal::scenario::{Document, FaultAction};
-use tribunal::time::Duration;
+use tribunal_core::event::FaultIndex;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::fault_kinds::missing_duration_key;
+use tribunal_core::scenario::{Document, FaultAction};
+use tribunal_core::time::Duration;
 
 use super::condition::is_in_service;
 use super::{ClusterControl, ControlError, ControlErrorKind};

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use tribunal::event::{GroupFact, GroupId, GroupKind, GroupState, MemberId, OFFSETS_TOPIC, offsets_partition};
-use tribunal::ids::{BrokerId, Offset, ProcessId, TopicPartition};
-use tribunal::live::Live;
+use tribunal_core::event::{GroupFact, GroupId, GroupKind, GroupState, MemberId, OFFSETS_TOPIC, offsets_partition};
+use tribunal_core::ids::{BrokerId, Offset, ProcessId, TopicPartition};
+use tribunal_core::live::Live;
 
 use super::{ClusterControl, ControlError, ControlErrorKind, suggestion};
 use crate::application::Applications;

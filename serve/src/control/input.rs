@@ -1,11 +1,11 @@
 //! Writes the input of a test, which no fault targets.
 
 use bytes::Bytes;
-use tribunal::client::partitioner::murmur2;
-use tribunal::ids::TopicPartition;
-use tribunal::live::Live;
-use tribunal::live::external_clients::TEST_INPUT;
-use tribunal::time::Duration;
+use tribunal_core::client::partitioner::murmur2;
+use tribunal_core::ids::TopicPartition;
+use tribunal_core::live::Live;
+use tribunal_core::live::external_clients::TEST_INPUT;
+use tribunal_core::time::Duration;
 
 use super::{ClusterControl, ControlError, ControlErrorKind};
 

@@ -1,7 +1,7 @@
 //! Starts, scales and stops the instances of an application, and decides when they are done.
 
-use tribunal::live::Live;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::live::Live;
+use tribunal_core::time::{Duration, Instant};
 
 use super::{ClusterControl, ControlError, ControlErrorKind};
 use crate::instances::{ApplicationOptions, GRACE_PERIOD, INSTANCES_MAX, Instance, InstanceDescription, Supervisor};

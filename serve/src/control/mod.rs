@@ -30,12 +30,12 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use tribunal::config::{BrokerConfig, nearest};
-use tribunal::event::TransactionalId;
-use tribunal::ids::ProcessId;
-use tribunal::live::Live;
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
+use tribunal_core::config::{BrokerConfig, nearest};
+use tribunal_core::event::TransactionalId;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
 
 use crate::Endpoints;
 use crate::application::Observations;
@@ -180,12 +180,12 @@ fn suggestion(name: &str, known: &[String]) -> String {
 }
 
 /// Returns the running brokers' state machines.
-fn running_brokers(live: &Live) -> impl Iterator<Item = &tribunal::broker::Broker> {
+fn running_brokers(live: &Live) -> impl Iterator<Item = &tribunal_core::broker::Broker> {
     live.servers().filter_map(|(server, _)| live.world().node(server)?.broker())
 }
 
 /// Returns the time that the controller takes to detect a failed broker.
-fn session_timeout(live: &Live) -> tribunal::time::Duration {
+fn session_timeout(live: &Live) -> tribunal_core::time::Duration {
     let configs = live.servers().filter_map(|(server, _)| Some(live.world().node(server)?.setup().config.broker_session_timeout));
-    configs.max().unwrap_or_else(|| BrokerConfig::of(tribunal::config::Profile::Kafka).broker_session_timeout)
+    configs.max().unwrap_or_else(|| BrokerConfig::of(tribunal_core::config::Profile::Kafka).broker_session_timeout)
 }

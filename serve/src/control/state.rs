@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tribunal::event::is_internal;
-use tribunal::ids::{BrokerId, Offset, ProcessId, TopicPartition};
-use tribunal::live::Live;
-use tribunal::log::PartitionLog;
-use tribunal::time::Duration;
+use tribunal_core::event::is_internal;
+use tribunal_core::ids::{BrokerId, Offset, ProcessId, TopicPartition};
+use tribunal_core::live::Live;
+use tribunal_core::log::PartitionLog;
+use tribunal_core::time::Duration;
 
 use super::{ClusterControl, ControlError, ControlErrorKind, suggestion};
 

@@ -1,10 +1,10 @@
 //! Creates topics in a served cluster.
 
-use tribunal::error::ErrorCode;
-use tribunal::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use tribunal::live::Live;
-use tribunal::protocol::NewTopic;
-use tribunal::time::Duration;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use tribunal_core::live::Live;
+use tribunal_core::protocol::NewTopic;
+use tribunal_core::time::Duration;
 
 use super::{ControlError, ControlErrorKind, running_brokers};
 

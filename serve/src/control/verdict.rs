@@ -1,10 +1,10 @@
 //! Evaluates what the clients of a served cluster have done so far.
 
-use tribunal::ids::TopicPartition;
-use tribunal::live::Live;
-use tribunal::scenario::FaultAction;
-use tribunal::time::Duration;
-use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_core::ids::TopicPartition;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::FaultAction;
+use tribunal_core::time::Duration;
+use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
 
 use super::{ClusterControl, session_timeout};
 use crate::instances::{Fatal, Problems};
@@ -36,7 +36,7 @@ impl ClusterControl {
         let is_ahead = |partition: &TopicPartition| {
             let end = state.metadata(*partition).and_then(|metadata| state.log_end(metadata.leader?, *partition));
             end.is_some_and(|end| end > state.committed_end(*partition))
-                && !tribunal::event::is_internal(&state.names().topic(partition.topic))
+                && !tribunal_core::event::is_internal(&state.names().topic(partition.topic))
         };
         observations.applications.partitions().find(is_ahead)
     }

@@ -4,10 +4,10 @@ use std::cell::Ref;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tribunal::event::{Event, Fact, ShareFact};
-use tribunal::protocol::{MetadataRequest, MetadataResponse};
-use tribunal::security::{ANONYMOUS, Authentication, Identity};
-use tribunal::sim::world::World;
+use tribunal_core::event::{Event, Fact, ShareFact};
+use tribunal_core::protocol::{MetadataRequest, MetadataResponse};
+use tribunal_core::security::{ANONYMOUS, Authentication, Identity};
+use tribunal_core::sim::world::World;
 use tribunal_wire::NAMES;
 
 use super::{Host, REJECTIONS_MAX};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::ids::BrokerId;
-use tribunal::sim::world::World;
-use tribunal::time::Duration;
+use tribunal_core::ids::BrokerId;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Duration;
 
 use super::Host;
 use crate::connection::ClientConnection;

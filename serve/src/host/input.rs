@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use tribunal::context::Message;
-use tribunal::error::ErrorCode;
-use tribunal::event::{Acks, ConnectionNumber, ProducerFacts};
-use tribunal::ids::{BrokerId, CorrelationId, Offset, ProcessId, ProducerIdentity, Sequence, TopicPartition};
-use tribunal::protocol::{InitProducerIdRequest, ProducePartition, ProduceRequest, Request, Response};
-use tribunal::record::{BatchBuilder, stamp_producer};
-use tribunal::sim::external_clients::{ExternalChange, Reachable};
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::context::Message;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{Acks, ConnectionNumber, ProducerFacts};
+use tribunal_core::ids::{BrokerId, CorrelationId, Offset, ProcessId, ProducerIdentity, Sequence, TopicPartition};
+use tribunal_core::protocol::{InitProducerIdRequest, ProducePartition, ProduceRequest, Request, Response};
+use tribunal_core::record::{BatchBuilder, stamp_producer};
+use tribunal_core::sim::external_clients::{ExternalChange, Reachable};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant};
 
 use crate::control::InputRecord;
 use crate::recording::{PendingSends, SessionRecording};

@@ -4,11 +4,11 @@ use std::cell::Cell;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::live::external_clients::ExchangeStatus;
-use tribunal::sim::external_clients::{ExternalChange, Reachable};
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::live::external_clients::ExchangeStatus;
+use tribunal_core::sim::external_clients::{ExternalChange, Reachable};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant};
 
 use super::Host;
 use crate::Endpoints;

@@ -28,12 +28,12 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use mio::{Events, Poll, Token, Waker};
-use tribunal::context::Message;
-use tribunal::event::ConnectionNumber;
-use tribunal::ids::{BrokerId, CorrelationId, ProcessId};
-use tribunal::protocol::{FetchResponse, MetadataRequest, MetadataResponse, Request, Response};
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::context::Message;
+use tribunal_core::event::ConnectionNumber;
+use tribunal_core::ids::{BrokerId, CorrelationId, ProcessId};
+use tribunal_core::protocol::{FetchResponse, MetadataRequest, MetadataResponse, Request, Response};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant};
 use tribunal_wire::{Reader, RequestHeader};
 
 use crate::apis::{self, ApiSupport, api_support, versions};

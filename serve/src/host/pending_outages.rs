@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use tribunal::event::ApiKey;
-use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
-use tribunal::protocol::{NamedPartition, Request, Response};
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::event::ApiKey;
+use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
+use tribunal_core::protocol::{NamedPartition, Request, Response};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant};
 
 use super::{Host, SharedState};
 use crate::WakeHandle;

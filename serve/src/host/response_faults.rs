@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::sim::world::World;
-use tribunal::time::Instant;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Instant;
 
 use super::Host;
 use crate::answers::{AnswerFault, Harm};

@@ -4,9 +4,9 @@ use std::net::IpAddr;
 use std::time::Duration as Wait;
 
 use mio::{Events, Interest, Token};
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::sim::external_clients::Reachable;
-use tribunal::sim::world::World;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::sim::external_clients::Reachable;
+use tribunal_core::sim::world::World;
 
 use super::{FIRST_CONNECTION_TOKEN, Host, WAKER};
 use crate::connection::{ClientConnection, DisconnectReason};

@@ -108,7 +108,7 @@ impl Application {
         output.seek(SeekFrom::Start(output.metadata()?.len().saturating_sub(500)))?;
         output.read_to_end(&mut bytes)?;
         let text = String::from_utf8_lossy(&bytes);
-        let last_line = text.trim_end().lines().next_back().map(|line| format!(": {}", tribunal::event::keys::one_line(line)));
+        let last_line = text.trim_end().lines().next_back().map(|line| format!(": {}", tribunal_core::event::keys::one_line(line)));
         Ok(Some(format!("{}{}", describe_exit(status).0, last_line.unwrap_or_default())))
     }
 

@@ -4,12 +4,12 @@ use std::io::Write as _;
 use std::sync::Arc;
 
 use serde::Serialize;
-use tribunal::event::keys::one_line;
-use tribunal::event::{ClientFact, WorldFact};
-use tribunal::ids::ProcessId;
-use tribunal::sim::external_clients::ExternalChange;
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{ClientFact, WorldFact};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::sim::external_clients::ExternalChange;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant};
 
 use super::application::Application;
 use super::output::Output;

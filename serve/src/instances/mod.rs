@@ -11,10 +11,10 @@ mod process_group;
 
 use std::collections::BTreeSet;
 
-use tribunal::event::{Event, Fact};
-use tribunal::ids::{ProcessId, Step};
-use tribunal::sim::world::World;
-use tribunal::time::Instant;
+use tribunal_core::event::{Event, Fact};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Instant;
 
 use crate::lockstep::{Brokers, Lockstep};
 use application::Application;

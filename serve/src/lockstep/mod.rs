@@ -21,7 +21,7 @@ use std::net::{IpAddr, ToSocketAddrs as _};
 use std::rc::Rc;
 use std::str::FromStr;
 
-use tribunal::sim::world::World;
+use tribunal_core::sim::world::World;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::runner::Interrupt;

@@ -4,9 +4,9 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use tribunal::sim::clock::Clock;
-use tribunal::sim::world::World;
-use tribunal::time::Instant;
+use tribunal_core::sim::clock::Clock;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Instant;
 
 use super::{Brokers, Lockstep};
 

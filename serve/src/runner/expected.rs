@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use tribunal::encoding::read_text;
+use tribunal_core::encoding::read_text;
 
 use crate::SetupError;
 use crate::application::Contents;

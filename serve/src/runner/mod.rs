@@ -18,13 +18,13 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration as Wait;
 
-use tribunal::event::keys::one_line;
-use tribunal::live::external_clients::Gateway;
-use tribunal::live::{ClusterDefinition, Live};
-use tribunal::scenario::Scenario;
-use tribunal::time::{Duration, Instant, Timestamp};
-use tribunal::trial::diagnosis::{Diagnosis, IncidentKind, Trigger};
-use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_core::event::keys::one_line;
+use tribunal_core::live::external_clients::Gateway;
+use tribunal_core::live::{ClusterDefinition, Live};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::{Duration, Instant, Timestamp};
+use tribunal_core::trial::diagnosis::{Diagnosis, IncidentKind, Trigger};
+use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
 
 use crate::application::{MonitoredHost, TopicRecords, diagnose};
 use crate::control::ClusterControl;

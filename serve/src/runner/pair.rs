@@ -1,8 +1,8 @@
 //! Combines the results of a test that uses two clusters.
 
 use serde_json::{Map, Value, json};
-use tribunal::scenario::{Allowance, Scenario};
-use tribunal::{FailureKind, FailureReason, Verdict};
+use tribunal_core::scenario::{Allowance, Scenario};
+use tribunal_core::{FailureKind, FailureReason, Verdict};
 
 use super::ClusterVerdict;
 

@@ -5,11 +5,11 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tribunal::check::ClientSummary;
-use tribunal::event::counted;
-use tribunal::event::keys::one_line;
-use tribunal::trial::diagnosis::Diagnosis;
-use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
+use tribunal_core::check::ClientSummary;
+use tribunal_core::event::counted;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::trial::diagnosis::Diagnosis;
+use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
 
 use super::process::ApplicationExit;
 use super::response_faults::InjectedResponseFault;
@@ -105,7 +105,7 @@ impl TestReport<'_> {
             row("unused", &problem.detail);
         }
         let shares = self.client_summary.share_groups.iter().flat_map(|group| {
-            let name = format!("share group {}", tribunal::event::keys::escaped(group.name.as_bytes()));
+            let name = format!("share group {}", tribunal_core::event::keys::escaped(group.name.as_bytes()));
             let accepted = format!("{} accepted", counted(group.accepted, "record"));
             std::iter::once(accepted).chain(group.lines()).map(move |line| (name.clone(), line))
         });

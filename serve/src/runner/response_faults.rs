@@ -1,10 +1,10 @@
 //! `--response-fault` injects a fault into individual responses, as in `OffsetCommit=drop` or
 //! `Produce=NOT_ENOUGH_REPLICAS,times=3,client=shop`. The fault is added to the cluster before the application starts.
 
-use tribunal::event::FaultIndex;
-use tribunal::live::Live;
-use tribunal::scenario::fault_kinds::missing_duration_key;
-use tribunal::scenario::{Document, FaultAction, Scenario};
+use tribunal_core::event::FaultIndex;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::fault_kinds::missing_duration_key;
+use tribunal_core::scenario::{Document, FaultAction, Scenario};
 
 use crate::SetupError;
 

@@ -4,9 +4,9 @@
 use std::ffi::OsString;
 
 use tempfile::TempDir;
-use tribunal::live::ClusterDefinition;
-use tribunal::scenario::Scenario;
-use tribunal::sim::world::World;
+use tribunal_core::live::ClusterDefinition;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::sim::world::World;
 
 use crate::SetupError;
 use crate::security::{ClientSecurity, OAUTHBEARER, Protection, Protocol, UserFiles};

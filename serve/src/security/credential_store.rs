@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
-use tribunal::security::{Credential, ScramMechanism, Secret};
+use tribunal_core::security::{Credential, ScramMechanism, Secret};
 
 use super::scram::{Keys, random_hex};
 

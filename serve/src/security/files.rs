@@ -16,8 +16,8 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use tribunal::encoding::read_text;
-use tribunal::time::Duration;
+use tribunal_core::encoding::read_text;
+use tribunal_core::time::Duration;
 
 use super::tls::UserCertificate;
 use super::{ClientSecurity, OAUTHBEARER, Protocol};

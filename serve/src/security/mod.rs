@@ -22,11 +22,11 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::scenario::Holder;
-use tribunal::security::Secret;
-use tribunal::sim::world::World;
-use tribunal::time::Instant;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::scenario::Holder;
+use tribunal_core::security::Secret;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Instant;
 
 pub use control::ControlToken;
 use credential_store::CredentialStore;

@@ -12,7 +12,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use serde_json::{Map, Value};
-use tribunal::time::Timestamp;
+use tribunal_core::time::Timestamp;
 
 /// The error response for every rejected token. As in Kafka, the client does not learn the reason.
 pub(super) const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::keys::readable;
-use tribunal::event::{ControllerFact, DenialFacts, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact};
-use tribunal::ids::Step;
-use tribunal::scenario::{FaultAction, Scenario, SecurityFault};
-use tribunal::security::Acl;
+use tribunal_core::event::keys::readable;
+use tribunal_core::event::{ControllerFact, DenialFacts, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact};
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::{FaultAction, Scenario, SecurityFault};
+use tribunal_core::security::Acl;
 
 /// The maximum number of distinct rejections to keep. A limit is needed because the rejection messages contain arbitrary
 /// client-supplied names.

@@ -15,8 +15,8 @@
 //! that make tests fast.
 
 use bytes::Bytes;
-use tribunal::security::{Authentication, ScramMechanism, Secret};
-use tribunal::time::{Duration, Instant};
+use tribunal_core::security::{Authentication, ScramMechanism, Secret};
+use tribunal_core::time::{Duration, Instant};
 use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tribunal_wire::{NAMES, Reader, Version, Wire};

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::{digest, hmac, pbkdf2};
-use tribunal::security::ScramMechanism;
+use tribunal_core::security::ScramMechanism;
 
 /// Returns 128 random bits as a hexadecimal string.
 pub(super) fn random_hex() -> String {

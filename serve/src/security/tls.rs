@@ -16,10 +16,10 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::time_provider::TimeProvider;
 use rustls::{RootCertStore, ServerConfig, ServerConnection};
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::scenario::{Holder, Validity};
-use tribunal::sim::world::World;
-use tribunal::time::Timestamp;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::scenario::{Holder, Validity};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Timestamp;
 
 /// A certificate's validity period in simulated time, or `None` if the scenario does not specify one.
 type ValidityPeriod = Option<(Timestamp, Timestamp)>;

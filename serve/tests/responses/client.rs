@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use tribunal::scenario::Scenario;
+use tribunal_core::scenario::Scenario;
 use tribunal_serve::Served;
 use tribunal_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use tribunal_wire::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
@@ -208,9 +208,9 @@ pub fn produce_request(batch: bytes::Bytes, transactional_id: Option<&str>) -> P
 
 /// Builds a batch with one record. `producer` holds the producer ID, the producer epoch and the record's sequence number.
 pub fn batch(producer: Option<(i64, i16, u32)>) -> bytes::Bytes {
-    use tribunal::event::ProducerFacts;
-    use tribunal::ids::{ProducerEpoch, ProducerId, Sequence};
-    use tribunal::record::{BatchBuilder, stamp_producer};
+    use tribunal_core::event::ProducerFacts;
+    use tribunal_core::ids::{ProducerEpoch, ProducerId, Sequence};
+    use tribunal_core::record::{BatchBuilder, stamp_producer};
     let now = tribunal_serve::now();
     let mut builder = BatchBuilder::new(now);
     builder.append(now, Some(b"key"), Some(b"value"), &[]);

@@ -203,7 +203,7 @@ fn empty_group_id_can_store_offsets_but_cannot_have_members() {
         (error == 0 && partition.committed_offset == 0).then_some(())
     });
     let joined: JoinGroupResponse = coordinator.send(11, 5, &join_request("", Bytes::new()));
-    assert_eq!(joined.error_code, tribunal::error::ErrorCode::InvalidGroupId.number());
+    assert_eq!(joined.error_code, tribunal_core::error::ErrorCode::InvalidGroupId.number());
     let request = ConsumerGroupHeartbeatRequest { group_id: String::new(), ..heartbeat(Some(Vec::new()), "a", 0) };
     assert_eq!(coordinator.send::<ConsumerGroupHeartbeatResponse>(68, 1, &request).error_code, code::INVALID_REQUEST);
 }

@@ -18,7 +18,7 @@ mod sockets;
 mod transactions;
 
 use client::{Cluster, batch, code, produce_error, produce_request};
-use tribunal::record::BatchBuilder;
+use tribunal_core::record::BatchBuilder;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
 use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};

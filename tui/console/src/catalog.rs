@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use tribunal::config::nearest;
-use tribunal::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
+use tribunal_core::config::nearest;
+use tribunal_core::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
 
 /// The first steps for a newcomer. The README and the start page list the same steps.
 pub const GETTING_STARTED: &str = "\

@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 
 use crate::files::quoted;
-use tribunal::scenario::BOOK_FILES as FILES;
+use tribunal_core::scenario::BOOK_FILES as FILES;
 
 use crate::output;
 use crate::problem::{ExitVerdict, Problem};

@@ -6,14 +6,14 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-pub use tribunal::escape::quoted;
+pub use tribunal_core::escape::quoted;
 
 pub use paths::{CommandPaths, OutputKind, PathError, keep_copy};
 
 /// Replaces a file atomically by first writing to a temporary file in the same directory. If an error occurs, the old file is
 /// unchanged. A session file is never replaced.
 pub fn replace(file: &Path, text: &str) -> io::Result<()> {
-    if tribunal::live::replay::is_session_file(file) {
+    if tribunal_core::live::replay::is_session_file(file) {
         return Err(io::Error::other("the file is a recorded session"));
     }
     let old = fs::metadata(file).ok();

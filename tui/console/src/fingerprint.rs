@@ -2,14 +2,14 @@
 
 use clap::Args;
 use serde_json::{Value, json};
-use tribunal::CLAIMS;
-use tribunal::choice::Randomness;
-use tribunal::scenario::Scenario;
-use tribunal::trace::REVISION;
-use tribunal::trace::fingerprint::{Fingerprint, RunDigest};
-use tribunal::trial::reporting::scenario_digest;
-use tribunal::trial::verdict::RULES;
-use tribunal::trial::{Outcome, Trial};
+use tribunal_core::CLAIMS;
+use tribunal_core::choice::Randomness;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::REVISION;
+use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
+use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_core::trial::verdict::RULES;
+use tribunal_core::trial::{Outcome, Trial};
 
 use crate::files::quoted;
 use crate::output;

@@ -19,7 +19,7 @@ impl crate::museum::exhibit::ExhibitRun {
         self.format_counts()
     }
 
-    pub fn place(&self, check: &tribunal::check::CheckResult) -> String {
+    pub fn place(&self, check: &tribunal_core::check::CheckResult) -> String {
         self.violation_location(check)
     }
 }
@@ -27,7 +27,7 @@ impl crate::museum::exhibit::ExhibitRun {
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl<'s> crate::run::region_latency::RegionLatencies<'s> {
-    pub fn of(geography: &'s tribunal::scenario::Geography, trace: Option<&tribunal::trace::Trace>) -> Option<Self> {
+    pub fn of(geography: &'s tribunal_core::scenario::Geography, trace: Option<&tribunal_core::trace::Trace>) -> Option<Self> {
         Self::from_trace(geography, trace)
     }
 
@@ -39,7 +39,7 @@ impl<'s> crate::run::region_latency::RegionLatencies<'s> {
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl crate::search::file::ResultsFile {
-    pub fn take_former(&mut self) -> tribunal::Batch {
+    pub fn take_former(&mut self) -> tribunal_core::Batch {
         self.take_previous()
     }
 }

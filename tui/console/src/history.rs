@@ -6,11 +6,13 @@ use std::path::Path;
 
 use crate::{files, output, source};
 use serde_json::{Value, json};
-use tribunal::Verdict;
-use tribunal::check::Guarantees;
-use tribunal::event::Event;
-use tribunal::event::counted;
-use tribunal::history::{self, Anomaly, CheckerOptions, CheckerResult, History, HistoryError, ParsedHistory, Severity, Validity};
+use tribunal_core::Verdict;
+use tribunal_core::check::Guarantees;
+use tribunal_core::event::Event;
+use tribunal_core::event::counted;
+use tribunal_core::history::{
+    self, Anomaly, CheckerOptions, CheckerResult, History, HistoryError, ParsedHistory, Severity, Validity,
+};
 
 use crate::problem::{ExitVerdict, Problem};
 

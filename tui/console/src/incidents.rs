@@ -1,6 +1,6 @@
 //! Selects the incident that explains a failure. A run with random faults has many incidents, and most of them fail no check.
 
-use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 
 /// Returns the most severe incident that is a symptom of a failed check or rule.
 #[must_use]

@@ -1,13 +1,13 @@
 //! The JSON objects that `run`, `explore` and `check` print. Other programs depend on the keys of these objects.
 
 use serde_json::{Map, Value, json};
-use tribunal::Verdict;
-use tribunal::check::client_summary::ClientSummary;
-use tribunal::check::counts::Counts;
-use tribunal::check::{CheckResult, IdleTime};
-use tribunal::scenario::Scenario;
-use tribunal::trace::Trace;
-use tribunal::trial::Outcome;
+use tribunal_core::Verdict;
+use tribunal_core::check::client_summary::ClientSummary;
+use tribunal_core::check::counts::Counts;
+use tribunal_core::check::{CheckResult, IdleTime};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::Trace;
+use tribunal_core::trial::Outcome;
 pub use tribunal_serve::json::{client_summary_json, incident_json};
 
 use crate::verdict;
@@ -19,7 +19,7 @@ pub fn run_json(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
         "scenario": scenario.name,
         "seed": outcome.seed,
         "version": env!("CARGO_PKG_VERSION"),
-        "revision": tribunal::trace::REVISION,
+        "revision": tribunal_core::trace::REVISION,
         "events": outcome.summary.events,
         "turns": outcome.summary.turns,
         "simulated_us": outcome.summary.simulated.0,

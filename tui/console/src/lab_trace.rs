@@ -2,9 +2,9 @@
 //!
 //! Such a run cannot be simulated again, and Tribunal's checks do not apply to it. The trace instead ends with the lab's own finding.
 
-use tribunal::event::{Fact, WorldFact};
-use tribunal::ids::Step;
-use tribunal::trace::{PROGRAM, Trace};
+use tribunal_core::event::{Fact, WorldFact};
+use tribunal_core::ids::Step;
+use tribunal_core::trace::{PROGRAM, Trace};
 
 const MARKER: &str = "+lab";
 

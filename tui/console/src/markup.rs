@@ -1,6 +1,6 @@
 //! Escapes text for SVG and HTML.
 
-use tribunal::trace::keys::is_printable;
+use tribunal_core::trace::keys::is_printable;
 
 /// Escapes the content of an element. A character that XML cannot represent, or that reverses the direction of the following text,
 /// is replaced with U+FFFD, so the number of characters on the screen does not change.

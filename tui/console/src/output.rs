@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-pub use tribunal::escape::shown;
-use tribunal::trace::keys::one_line;
+pub use tribunal_core::escape::shown;
+use tribunal_core::trace::keys::one_line;
 
 use crate::problem::{ExitVerdict, Problem};
 

@@ -13,12 +13,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 use serde_json::{Value, json};
-use tribunal::event::{
+use tribunal_core::event::{
     Acks, ApiKey, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, FaultFact, FaultIndex, MessageFacts, Names,
     NetworkFact, Purpose, ReplicaFact, WorldFact, event_at,
 };
-use tribunal::ids::{CorrelationId, ProcessId, SendId, Step, TopicPartition};
-use tribunal::time::Instant;
+use tribunal_core::ids::{CorrelationId, ProcessId, SendId, Step, TopicPartition};
+use tribunal_core::time::Instant;
 
 /// Returns a trace of everything that happened between `from` and `to` (inclusive). `events` must contain the whole run.
 #[must_use]

@@ -3,11 +3,11 @@
 
 use std::ops::ControlFlow;
 
-use tribunal::check::CheckResult;
-use tribunal::check::group_failure::GroupFailure;
-use tribunal::trace::line::line;
-use tribunal::trial::point_of_no_return::{PointOfNoReturn, point_of_no_return_with_jobs};
-use tribunal::{Scenario, Status, Step};
+use tribunal_core::check::CheckResult;
+use tribunal_core::check::group_failure::GroupFailure;
+use tribunal_core::trace::line::line;
+use tribunal_core::trial::point_of_no_return::{PointOfNoReturn, point_of_no_return_with_jobs};
+use tribunal_core::{Scenario, Status, Step};
 
 use crate::output;
 use crate::problem::{ExitVerdict, Problem};

@@ -1,11 +1,11 @@
 //! Parses a position in a run, which users write as a step, a time or a record.
 
-use tribunal::event::{Event, Names};
-use tribunal::ids::Step;
-use tribunal::scenario::renamed_record;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::Trace;
-use tribunal::trace::record_history::{self, RecordError, RecordId};
+use tribunal_core::event::{Event, Names};
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::renamed_record;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::Trace;
+use tribunal_core::trace::record_history::{self, RecordError, RecordId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunPosition {

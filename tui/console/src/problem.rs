@@ -4,9 +4,9 @@ use std::io::Write as _;
 use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
-use tribunal::scenario::{Scenario, ScenarioError};
-use tribunal::trace::keys::is_printable;
-use tribunal::{Verdict, VerdictStatus};
+use tribunal_core::scenario::{Scenario, ScenarioError};
+use tribunal_core::trace::keys::is_printable;
+use tribunal_core::{Verdict, VerdictStatus};
 use tribunal_serve::SetupError;
 
 use crate::files::PathError;

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex};
 
-use tribunal::event::Event;
-use tribunal::ids::ProcessId;
-use tribunal::time::{Instant, Timestamp};
+use tribunal_core::event::Event;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::time::{Instant, Timestamp};
 
 /// The maximum number of events that wait for the view. Each takes about 200 bytes.
 pub const BACKLOG_MAX: usize = 1_000_000;

@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use tribunal::time::Duration;
+use tribunal_core::time::Duration;
 
 pub struct Stopwatch(Instant);
 

@@ -1,6 +1,6 @@
 //! Prints the parts of a [`Verdict`] that all commands have in common.
 
-use tribunal::Verdict;
+use tribunal_core::Verdict;
 pub use tribunal_serve::json::of_verdict as json;
 
 use crate::output::{self, escape_line};

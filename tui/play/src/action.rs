@@ -1,9 +1,9 @@
 //! The changes that the user can make to the cluster, and their equivalents on a real Kafka cluster.
 
 use serde::{Deserialize, Serialize};
-use tribunal::event::counted;
-use tribunal::ids::ProcessId;
-use tribunal::trace::narration::join_names;
+use tribunal_core::event::counted;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::trace::narration::join_names;
 
 use crate::cluster_state::{ClusterState, SHARE_GROUP};
 use crate::edit::transactions::{Phase, transactional_id};

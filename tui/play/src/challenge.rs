@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tribunal::ids::{BrokerId, Offset, ProcessId};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::view::{GroupView, PartitionView, ProcessState};
+use tribunal_core::ids::{BrokerId, Offset, ProcessId};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::view::{GroupView, PartitionView, ProcessState};
 use tribunal_screen::flow::{StepKind, Totals};
 
 use crate::cluster_state::{ClusterState, target_replicas};
@@ -90,7 +90,7 @@ pub(crate) struct Progress {
 fn has_idle_member(cluster: &ClusterState<'_>, group: &GroupView) -> bool {
     // A crashed consumer stays a member until its session times out, and every member is idle during an eager rebalance.
     let members = || group.consumers.iter().filter(|it| it.member.is_some() && cluster.state(it.process) == ProcessState::Up);
-    let is_assigned = |member: &tribunal::trace::view::ConsumerView| member.epoch == group.epoch;
+    let is_assigned = |member: &tribunal_core::trace::view::ConsumerView| member.epoch == group.epoch;
     let partitions = cluster.partitions().count();
     members().all(is_assigned) && members().map(|it| it.owns.len()).sum::<usize>() == partitions && members().count() > partitions
 }

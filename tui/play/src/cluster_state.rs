@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::config::Value as _;
-use tribunal::event::{FaultIndex, is_internal};
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::scenario::{FaultAction, Target, When};
-use tribunal::time::Instant;
-use tribunal::trace::View;
-use tribunal::trace::view::{PartitionView, ProcessState};
+use tribunal_core::config::Value as _;
+use tribunal_core::event::{FaultIndex, is_internal};
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::scenario::{FaultAction, Target, When};
+use tribunal_core::time::Instant;
+use tribunal_core::trace::View;
+use tribunal_core::trace::view::{PartitionView, ProcessState};
 use tribunal_screen::flow::LiveFlow;
 
 use crate::plan::{Instance, LOAD, Plan};

@@ -1,11 +1,11 @@
 //! Everything that a front end shows, as plain data.
 
 use serde::Serialize;
-use tribunal::check::{CheckResult, Status};
-use tribunal::event::{counted, is_internal};
-use tribunal::ids::{ProcessId, TopicPartition};
-use tribunal::scenario::Layer;
-use tribunal::trace::view::{PartitionView, ProcessState};
+use tribunal_core::check::{CheckResult, Status};
+use tribunal_core::event::{counted, is_internal};
+use tribunal_core::ids::{ProcessId, TopicPartition};
+use tribunal_core::scenario::Layer;
+use tribunal_core::trace::view::{PartitionView, ProcessState};
 use tribunal_screen::flow::diagram::Snapshot;
 use tribunal_screen::flow::{FlowFrame, FlowOptions, StepKind, Totals};
 

@@ -1,10 +1,10 @@
 //! Explains the latest step with the rule that Kafka followed and the chain of events that led to the step.
 
-use tribunal::event::keys::one_line;
-use tribunal::event::{Event, Fact, FaultFact, NetworkFact, event_at};
-use tribunal::ids::ProcessId;
-use tribunal::trace::cause;
-use tribunal::trace::narration::fault::event_text;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{Event, Fact, FaultFact, NetworkFact, event_at};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::trace::cause;
+use tribunal_core::trace::narration::fault::event_text;
 use tribunal_screen::flow::{FlowStep, StepKind};
 use tribunal_screen::rules;
 

@@ -1,9 +1,9 @@
 //! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
 
 use crate::Playground;
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
 use tribunal_console::remote::Remote;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
 
 #[doc(hidden)]
 impl Playground {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use tribunal::time::Instant;
+use tribunal_core::time::Instant;
 
 use crate::action::Action;
 use crate::challenge::CHALLENGES;

@@ -3,11 +3,11 @@
 //! Invariant: the playground accepts an action only if a menu offers it, apart from the key of a record, which is free.
 
 use serde::{Deserialize, Serialize};
-use tribunal::client::partitioner::partition_of_key;
-use tribunal::event::keys::one_line;
-use tribunal::ids::ProcessId;
-use tribunal::trace::narration::join_names;
-use tribunal::trace::view::ProcessState;
+use tribunal_core::client::partitioner::partition_of_key;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::trace::narration::join_names;
+use tribunal_core::trace::view::ProcessState;
 
 use crate::action::Action;
 use crate::challenge::CHALLENGES;
@@ -122,7 +122,7 @@ impl ClusterState<'_> {
 
     fn send_choices(&self, producer: &str) -> Vec<Choice> {
         let count = u32::try_from(self.partitions().count()).unwrap_or(1);
-        let send = |partition: &tribunal::trace::view::PartitionView| {
+        let send = |partition: &tribunal_core::trace::view::PartitionView| {
             let index = partition.partition.partition;
             let key = KEYS.into_iter().find(|key| partition_of_key(key.as_bytes(), count) == index)?;
             let leader = partition.leader_id().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));

@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::config::{GroupProtocol, Value as _};
-use tribunal::event::Acks;
-use tribunal::ids::{BrokerSet, ProcessId};
-use tribunal::scenario::{Document, FaultAction, Literal, Load, Scenario, ScenarioError};
-use tribunal::time::{Duration, Instant};
+use tribunal_core::config::{GroupProtocol, Value as _};
+use tribunal_core::event::Acks;
+use tribunal_core::ids::{BrokerSet, ProcessId};
+use tribunal_core::scenario::{Document, FaultAction, Literal, Load, Scenario, ScenarioError};
+use tribunal_core::time::{Duration, Instant};
 
 use crate::setting::{KIP_848, Setting};
 
@@ -144,7 +144,8 @@ impl Plan {
         for index in 0..values.tables("producers").count() {
             values.edit_table_at("producers", index, |producer| {
                 producer.edit_existing_table("load", |load| {
-                    let from = load.string("from").and_then(|from| tribunal::scenario::read_time(from).ok()).unwrap_or_default();
+                    let from =
+                        load.string("from").and_then(|from| tribunal_core::scenario::read_time(from).ok()).unwrap_or_default();
                     let until = Instant::ZERO.plus(from).plus(BUSY_TIME_MAX);
                     if until < end {
                         load.set_default("until", time_value(until));
@@ -205,7 +206,7 @@ fn check(scenario: &Scenario) -> Result<(), String> {
     let rate: u64 = loads().map(|load| u64::from(load.rate)).sum();
     let records: u64 = loads().map(|load| u64::from(load.rate) * load.until.since(load.from).as_millis() / 1_000).sum();
     let partitions: u32 = scenario.topics.iter().map(|topic| topic.partitions).sum();
-    let is_placeholder = |it: &tribunal::scenario::ConsumerSpec| {
+    let is_placeholder = |it: &tribunal_core::scenario::ConsumerSpec| {
         it.setup.config.group_id.is_none() && it.setup.share.is_none() && it.setup.assign.is_empty() && it.commands.is_empty()
     };
     Err(match () {

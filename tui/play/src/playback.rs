@@ -3,9 +3,9 @@
 //! Simulated time follows the wall clock, with three exceptions. Playback stops for a moment at each step, slows down around an
 //! election or a rebalance, and speeds up while the cluster waits for a timer.
 
-use tribunal::ids::Step;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::View;
+use tribunal_core::ids::Step;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::View;
 use tribunal_screen::flow::{FlowStep, StepKind};
 
 use crate::display::Severity;

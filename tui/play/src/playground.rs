@@ -4,9 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tribunal::scenario::Scenario;
-use tribunal::time::{Duration, Instant};
 use tribunal_console::remote::Remote;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::{Duration, Instant};
 use tribunal_screen::flow::LiveFlow;
 
 use crate::action::Action;
@@ -307,7 +307,7 @@ impl Playground {
         self.replace_actions(actions)?;
         self.show_action(at);
         if dropped > 0 {
-            let actions = tribunal::event::counted(dropped, "later action");
+            let actions = tribunal_core::event::counted(dropped, "later action");
             self.notify(
                 Severity::Plain,
                 format!("The run now continues differently, without {actions}. Undo restores the previous run."),

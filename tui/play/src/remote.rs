@@ -1,7 +1,7 @@
 //! Shows a served cluster, which runs in real time on another thread and cannot be rewound.
 
-use tribunal::time::{Duration, Timestamp};
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteUpdate};
+use tribunal_core::time::{Duration, Timestamp};
 use tribunal_screen::flow::LiveFlow;
 
 use crate::action::Action;

@@ -8,12 +8,12 @@
 use std::panic::Location;
 use std::sync::Arc;
 
-use tribunal::check::{CheckResult, Checks};
-use tribunal::event::{Event, WorldFact};
-use tribunal::scenario::Scenario;
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::Recorder;
+use tribunal_core::check::{CheckResult, Checks};
+use tribunal_core::event::{Event, WorldFact};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::Recorder;
 use tribunal_screen::flow::LiveFlow;
 
 use crate::action::Action;

@@ -3,11 +3,11 @@
 //! Playback keeps its speed while the user races against a timer: before an automatic offset commit, during an open transaction, and
 //! while a follower that is cut off is still in the ISR.
 
-use tribunal::event::GroupState;
-use tribunal::ids::ProcessId;
-use tribunal::time::Duration;
-use tribunal::trace::View;
-use tribunal::trace::view::{GroupView, ProcessState, ProcessView};
+use tribunal_core::event::GroupState;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::View;
+use tribunal_core::trace::view::{GroupView, ProcessState, ProcessView};
 use tribunal_screen::flow::StepKind;
 
 use crate::playground::Playground;

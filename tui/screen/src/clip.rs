@@ -1,9 +1,9 @@
 //! Selects and renders the frames of an exported recording.
 
 use ratatui_core::layout::{Position, Rect, Size};
-use tribunal::ids::Step;
-use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
+use tribunal_core::ids::Step;
+use tribunal_core::time::Duration;
 
 use crate::export::{TimedFrame, animated_svg, display_time};
 use crate::screen::{self, Appearance, Model};

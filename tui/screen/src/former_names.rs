@@ -12,15 +12,15 @@ use crate::screen::result::{Evaluation, RunResult};
 use crate::screen::theme::TerminalEnvironment;
 use crate::screen::{Appearance, CheckFinding, Model, Recording};
 use ratatui_core::style::Style;
-use tribunal::Outcome;
-use tribunal::check::ClientSummary;
-use tribunal::event::{Event, Names};
-use tribunal::guide::GuideStep;
-use tribunal::ids::{Offset, Step};
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
-use tribunal::trace::Trace;
-use tribunal::trace::record_history::RecordId;
+use tribunal_core::Outcome;
+use tribunal_core::check::ClientSummary;
+use tribunal_core::event::{Event, Names};
+use tribunal_core::guide::GuideStep;
+use tribunal_core::ids::{Offset, Step};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::Trace;
+use tribunal_core::trace::record_history::RecordId;
 
 #[doc(hidden)]
 impl LiveFlow {

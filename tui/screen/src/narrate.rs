@@ -3,9 +3,9 @@
 
 use std::io::{self, BufRead, Write};
 
-use tribunal::guide::{Guide, Question};
-use tribunal::ids::{ProcessId, Step};
-use tribunal::trace::fold::{self, Part};
+use tribunal_core::guide::{Guide, Question};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::trace::fold::{self, Part};
 
 use crate::screen::Recording;
 use crate::screen::theme::plain_symbols;
@@ -61,7 +61,7 @@ impl<O: Write> PlainNarrator<'_, O> {
     /// Writes a line, replacing control characters so that a scenario's text cannot send them to a terminal.
     fn line(&mut self, text: &str) -> io::Result<()> {
         let safe: String =
-            text.chars().map(|letter| if tribunal::trace::keys::is_printable(letter) { letter } else { '?' }).collect();
+            text.chars().map(|letter| if tribunal_core::trace::keys::is_printable(letter) { letter } else { '?' }).collect();
         writeln!(self.out, "{}", plain_symbols(&safe, self.ascii).trim_end())
     }
 
@@ -211,7 +211,7 @@ fn read_line(input: &mut impl BufRead) -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use tribunal::scenario::Scenario;
+    use tribunal_core::scenario::Scenario;
 
     use super::*;
 

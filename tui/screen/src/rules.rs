@@ -1,10 +1,10 @@
 //! The general rules of Kafka with which every explanation begins. A rule makes no statement about a particular run.
 
-use tribunal::event::{
+use tribunal_core::event::{
     ApiKey, ClientFact, ControllerFact, CrashKind, Event, Fact, GroupFact, LeaveReason, LogFact, NetworkFact, PositionReason,
     ReplicaFact, TruncationReason, WorldFact, event_at,
 };
-use tribunal::ids::{ProcessId, TopicPartition};
+use tribunal_core::ids::{ProcessId, TopicPartition};
 
 use crate::flow::{FlowStep, StepKind};
 

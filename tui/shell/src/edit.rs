@@ -87,7 +87,7 @@ impl LineEditor {
 
 /// Returns whether a line must be kept out of the history file. `password=` also covers SCRAM credentials.
 fn may_contain_password(line: &str) -> bool {
-    line.contains("password=") || tribunal::config::known::PASSWORDS.iter().any(|key| line.contains(key))
+    line.contains("password=") || tribunal_core::config::known::PASSWORDS.iter().any(|key| line.contains(key))
 }
 
 /// Returns the path of the history file in the user's state directory, which is `$XDG_STATE_HOME`, `%LOCALAPPDATA%` on Windows, or

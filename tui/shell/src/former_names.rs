@@ -1,7 +1,7 @@
 //! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
 
 use crate::prompt::{Completer, LineReply, PromptSession};
-use tribunal::live::Live;
+use tribunal_core::live::Live;
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]

@@ -4,10 +4,6 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use tribunal::scenario::Scenario;
-use tribunal::time::Duration;
-use tribunal::trace::fingerprint::{Fingerprint, RunDigest};
-use tribunal::trial::reporting::scenario_digest;
 use tribunal_audit::audit::report::{Report, as_options};
 use tribunal_audit::audit::{AuditOptions, Damage, Failure, Subject, audit, audit_without_fixes};
 use tribunal_audit::import::{import, is_scenario};
@@ -18,6 +14,10 @@ use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::printer::Printer;
 use tribunal_console::run::report::RunReport;
 use tribunal_console::{output, source};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
+use tribunal_core::trial::reporting::scenario_digest;
 
 use super::import::ClusterOverrides;
 

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
-use tribunal::config::nearest;
 use tribunal_book::{self as book, Entry, PAGES};
 use tribunal_console::catalog::GETTING_STARTED;
 use tribunal_console::files::{self, quoted};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{examples, output};
+use tribunal_core::config::nearest;
 use tribunal_site::search::{Index, Section, section_range};
 use tribunal_site::{plain, site};
 

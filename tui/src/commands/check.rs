@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal::Verdict;
-use tribunal::event::counted;
-use tribunal::history::CheckerOptions;
-use tribunal::trial::diagnosis::Diagnosis;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{history, json, output, source, verdict};
+use tribunal_core::Verdict;
+use tribunal_core::event::counted;
+use tribunal_core::history::CheckerOptions;
+use tribunal_core::trial::diagnosis::Diagnosis;
 
 /// Check a saved trace or a history from Jepsen's Kafka tests.
 #[derive(Args, Debug)]

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal::event::Event;
-use tribunal::trace::{Trace, diff, line::line};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
+use tribunal_core::event::Event;
+use tribunal_core::trace::{Trace, diff, line::line};
 
 /// Print the first event at which two traces differ.
 #[derive(Args, Debug)]

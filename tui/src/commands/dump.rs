@@ -7,16 +7,16 @@
 //! checkpoints. The output also shows which bytes have not been synced, which a tool outside the simulation cannot know.
 
 use clap::Args;
-use tribunal::ids::{PartitionIndex, ProcessId, Step, TopicPartition};
-use tribunal::log::dump::{self, LogDump};
-use tribunal::sim::disk::SimDisk;
-use tribunal::sim::world::World;
-use tribunal::time::Instant;
-use tribunal::trace::Names;
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
+use tribunal_core::ids::{PartitionIndex, ProcessId, Step, TopicPartition};
+use tribunal_core::log::dump::{self, LogDump};
+use tribunal_core::sim::disk::SimDisk;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::Names;
 use tribunal_shell::dump as print;
 
 /// Print the segments, batches, indexes and checkpoints on a server's disk at a given step.

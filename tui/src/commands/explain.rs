@@ -1,21 +1,21 @@
 //! `tribunal explain` prints the diagnosis of a run, the causal chain of a step or the history of a record.
 
 use clap::Args;
-use tribunal::check::CheckResult;
-use tribunal::check::group_failure::GroupFailure;
-use tribunal::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
-use tribunal::ids::Step;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::record_history;
-use tribunal::trace::{Trace, cause, line::line};
-use tribunal::trial::diagnosis::{Diagnosis, Experiments};
-use tribunal::trial::explore::Plan;
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::point_of_no_return::evaluate;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::run::diagnosis::DiagnosisReport;
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
 use tribunal_console::{output, point_of_no_return};
+use tribunal_core::check::CheckResult;
+use tribunal_core::check::group_failure::GroupFailure;
+use tribunal_core::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
+use tribunal_core::ids::Step;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::record_history;
+use tribunal_core::trace::{Trace, cause, line::line};
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments};
+use tribunal_core::trial::explore::Plan;
 
 /// Find the cause, the trigger and a fix for each incident of a run, or explain one step or one record.
 #[derive(Args, Debug)]

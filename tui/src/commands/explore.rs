@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal::trial::explore::{Plan, Shard};
-use tribunal::{ChaosKind, FaultModel, Scenario};
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::fingerprint::failure_names;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::report::RerunCommand;
 use tribunal_console::search::run::SeedSearch;
 use tribunal_console::source::{Changes, find, seeds, shard};
+use tribunal_core::trial::explore::{Plan, Shard};
+use tribunal_core::{ChaosKind, FaultModel, Scenario};
 
 /// The number of seeds in an open-ended search. No search ever reaches this limit.
 const SEEDS_MAX: u64 = 1 << 40;

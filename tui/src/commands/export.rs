@@ -6,12 +6,12 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, ValueEnum};
 use ratatui_core::layout::Size;
-use tribunal::time::Instant;
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::perfetto::perfetto;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, ScenarioOptions};
+use tribunal_core::time::Instant;
 use tribunal_screen::clip::{key_events, render_svg};
 use tribunal_screen::export::{Format, record_asciicast};
 use tribunal_screen::launch;

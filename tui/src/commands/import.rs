@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal::config::{Release, known};
 use tribunal_audit::import::{ImportOptions, import};
 use tribunal_console::files::{self, CommandPaths, OutputKind, quoted};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_core::config::{Release, known};
 
 /// Write a scenario from the configuration files of your cluster.
 ///

@@ -4,8 +4,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
-use tribunal::Verdict;
-use tribunal::event::counted;
 use tribunal_console::fingerprint::ReplayNotice;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -16,6 +14,8 @@ use tribunal_console::search::file::{ResultsInfo, read};
 use tribunal_console::search::missing::missing_runs;
 use tribunal_console::search::report::{SearchReport, print_verdict};
 use tribunal_console::search::results::{batch_json_with, failure_json_with};
+use tribunal_core::Verdict;
+use tribunal_core::event::counted;
 
 /// Combine the files written by `explore --results` or `test --results` on one or more machines, and report each kind of failure and any missing shards
 /// or seeds.

@@ -33,7 +33,7 @@ use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_shell::test;
 
-static VERSION: LazyLock<String> = LazyLock::new(tribunal::trace::revision::describe_current);
+static VERSION: LazyLock<String> = LazyLock::new(tribunal_core::trace::revision::describe_current);
 
 #[derive(Parser, Debug)]
 #[command(name = "tribunal", version = VERSION.as_str(), after_help = scenarios::getting_started())]
@@ -156,7 +156,7 @@ pub(crate) fn run() -> ExitCode {
         Some(ProgramCommand::Replay(command)) => command.execute(),
         Some(ProgramCommand::Book(command)) => command.execute(),
         Some(ProgramCommand::Learn(command)) => command.execute(),
-        Some(ProgramCommand::Schema) => output::print(&tribunal::scenario::schema()),
+        Some(ProgramCommand::Schema) => output::print(&tribunal_core::scenario::schema()),
         Some(ProgramCommand::Completions { shell }) => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Arguments::command(), "tribunal", &mut script);

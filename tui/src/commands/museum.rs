@@ -7,14 +7,14 @@ use std::ops::Range;
 
 use clap::Args;
 use serde_json::json;
-use tribunal::config::nearest;
-use tribunal::scenario::MUSEUM;
 use tribunal_console::museum::exhibit::{Exhibit, ExhibitRun};
 use tribunal_console::museum::{WIDTH, detail};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{kind_name, seeds};
 use tribunal_console::text::wrapped;
+use tribunal_core::config::nearest;
+use tribunal_core::scenario::MUSEUM;
 
 /// Reproduce well-known Kafka failures, with and without their fixes.
 #[derive(Args, Debug)]

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use clap::Args;
-use tribunal::scenario::embedded;
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, ScenarioOptions};
+use tribunal_core::scenario::embedded;
 use tribunal_screen::screen::ViewKind;
 use tribunal_site::page::Page;
 use tribunal_site::page::animation::{self as moving, ANIMATION, AnimationRequest};

@@ -2,10 +2,10 @@
 
 use clap::Args;
 use ratatui_core::layout::{Position, Rect, Size};
-use tribunal::time::Instant;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes};
 use tribunal_console::{output, position};
+use tribunal_core::time::Instant;
 use tribunal_play::Playground;
 use tribunal_play::terminal::{self, PlayScreen};
 use tribunal_screen::export::Format;

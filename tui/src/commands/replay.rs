@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal::Verdict;
-use tribunal::live::replay;
-use tribunal::trace::line::line;
-use tribunal::trace::revision;
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source, verdict};
+use tribunal_core::Verdict;
+use tribunal_core::live::replay;
+use tribunal_core::trace::line::line;
+use tribunal_core::trace::revision;
 
 /// Replay a session of `serve` or `test` without its applications. The exit status is 0 if every event matches the recording.
 #[derive(Args, Debug)]

@@ -3,16 +3,6 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
-use tribunal::sim::report::FaultEffect;
-use tribunal::time::Duration;
-use tribunal::trace::excerpt::Selection;
-use tribunal::trace::fingerprint::{Fingerprint, RunDigest};
-use tribunal::trace::metrics;
-use tribunal::trial::diagnosis::{Diagnosis, Experiments};
-use tribunal::trial::reporting::scenario_digest;
-use tribunal::trial::{Outcome, Trial};
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::fingerprint::{FingerprintOption, ReplayNotice};
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -22,6 +12,16 @@ use tribunal_console::run::report::{Events, RunReport};
 use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
 use tribunal_console::{history, json, output};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::sim::host::HostKind;
+use tribunal_core::sim::report::FaultEffect;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::excerpt::Selection;
+use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
+use tribunal_core::trace::metrics;
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments};
+use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_core::trial::{Outcome, Trial};
 use tribunal_shell::pair::file_for_cluster;
 
 /// Run a scenario and report what happened.

@@ -7,14 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
-use tribunal::check::CLAIMS;
-use tribunal::config::nearest;
-use tribunal::event::counted;
-use tribunal::scenario::Scenario;
-use tribunal::time::Duration;
-use tribunal::trial::explore::Plan;
-use tribunal::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_until};
-use tribunal::trial::{self, Trial};
 use tribunal_console::files::{CommandPaths, OutputKind, replace};
 use tribunal_console::fingerprint::{FingerprintOption, watch_command};
 use tribunal_console::output;
@@ -23,6 +15,14 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::run::flag_on_interrupt;
 use tribunal_console::source::{Changes, ScenarioOptions, seed};
 use tribunal_console::stopwatch::Stopwatch;
+use tribunal_core::check::CLAIMS;
+use tribunal_core::config::nearest;
+use tribunal_core::event::counted;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Duration;
+use tribunal_core::trial::explore::Plan;
+use tribunal_core::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_until};
+use tribunal_core::trial::{self, Trial};
 
 /// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
 /// scenario.

@@ -3,13 +3,13 @@
 use std::process::Command;
 
 use clap::Args;
-use tribunal::event::counted;
-use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
-use tribunal::trial::Trial;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{Changes, find, seeds};
+use tribunal_core::event::counted;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::sim::host::HostKind;
+use tribunal_core::trial::Trial;
 
 use super::diff;
 

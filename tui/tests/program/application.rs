@@ -4,9 +4,9 @@
 
 use std::process::{Command, Stdio};
 
-use tribunal::event::ProducerFacts;
-use tribunal::ids::{ProducerEpoch, ProducerId, Sequence};
-use tribunal::record::stamp_producer;
+use tribunal_core::event::ProducerFacts;
+use tribunal_core::ids::{ProducerEpoch, ProducerId, Sequence};
+use tribunal_core::record::stamp_producer;
 use tribunal_wire::Uuid;
 
 use super::serve::{Client, batch};

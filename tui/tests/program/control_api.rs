@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
-use tribunal::record::BatchBuilder;
+use tribunal_core::record::BatchBuilder;
 use tribunal_serve::control::{ControlErrorKind, Outage, TopicOptions};
 use tribunal_serve::{ClusterOptions, Served};
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};

@@ -5,9 +5,9 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use tribunal::Scenario;
-use tribunal::scenario::fault_kinds::{FAULT_KINDS, FaultKind, TargetSyntax, rename_targets, sides};
-use tribunal::scenario::{Document, ScenarioFile};
+use tribunal_core::Scenario;
+use tribunal_core::scenario::fault_kinds::{FAULT_KINDS, FaultKind, TargetSyntax, rename_targets, sides};
+use tribunal_core::scenario::{Document, ScenarioFile};
 use tribunal_serve::{ClusterOptions, Served};
 
 use crate::control_api::Api;

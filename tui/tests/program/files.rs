@@ -173,7 +173,7 @@ fn each_alternative_configuration_writes_separate_output_files() {
 fn shrunk_scenario_does_not_overwrite_input_file() {
     let directory = Directory::new();
     // Without its expectations, this exhibit fails the check after which the file is named.
-    let (_, exhibit) = tribunal::scenario::embedded("r6").expect("the exhibit is built in");
+    let (_, exhibit) = tribunal_core::scenario::embedded("r6").expect("the exhibit is built in");
     let (failing, _) = exhibit.split_once("[expect]").expect("the exhibit has expectations");
     directory.write("acks-all-durable.toml", failing);
     let (status, printed) = directory.run("explore acks-all-durable.toml --seeds 0..1 --shrink .");

@@ -3,10 +3,10 @@
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed")]
 
 use serde_json::Value;
-use tribunal::event::{Fact, NetworkFact};
-use tribunal::live::replay::SessionFile;
-use tribunal::sim::inputs::WorldInput;
-use tribunal::trace::REVISION;
+use tribunal_core::event::{Fact, NetworkFact};
+use tribunal_core::live::replay::SessionFile;
+use tribunal_core::sim::inputs::WorldInput;
+use tribunal_core::trace::REVISION;
 
 use crate::files::{Directory, FAILING};
 

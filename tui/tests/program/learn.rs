@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::ControlFlow;
 
-use tribunal::scenario::{ScenarioError, embedded};
-use tribunal::trial::explore::{Plan, explore};
+use tribunal_core::scenario::{ScenarioError, embedded};
+use tribunal_core::trial::explore::{Plan, explore};
 use tribunal_tests::{is_thorough, sample};
 use tribunal_tui::learn::grade::{FIRST_SEED, first_seed};
 use tribunal_tui::learn::{Exercise, Report, StudentAnswer, grade, text};

@@ -110,7 +110,7 @@ fn no_output_contains_value_of_password_setting() {
 
 #[test]
 fn hiding_password_keeps_line_numbers() {
-    let scenario = tribunal::Scenario::read(SCENARIO, "s.toml").expect("it is valid");
+    let scenario = tribunal_core::Scenario::read(SCENARIO, "s.toml").expect("it is valid");
     let line_of_faults = |text: &str| text.lines().position(|line| line == "[[faults]]");
     assert!(!scenario.text.contains(SECRET));
     assert_eq!(line_of_faults(&scenario.text), line_of_faults(SCENARIO));

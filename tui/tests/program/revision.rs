@@ -1,7 +1,7 @@
 //! Tests that the program reports its simulator revision and does not mix the results of different revisions.
 
-use tribunal::live::replay::SessionFile;
-use tribunal::trace::{PROGRAM, REVISION, revision};
+use tribunal_core::live::replay::SessionFile;
+use tribunal_core::trace::{PROGRAM, REVISION, revision};
 
 use crate::files::Directory;
 

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use serde_json::json;
 use tempfile::TempDir;
-use tribunal::event::ProducerFacts;
-use tribunal::ids::{ProducerEpoch, ProducerId, Sequence};
-use tribunal::record::stamp_producer;
+use tribunal_core::event::ProducerFacts;
+use tribunal_core::ids::{ProducerEpoch, ProducerId, Sequence};
+use tribunal_core::record::stamp_producer;
 use tribunal_wire::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use tribunal_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse};
 use tribunal_wire::messages::describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};

@@ -8,8 +8,8 @@ use std::net::TcpStream;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use tribunal::Trace;
-use tribunal::ids::ProcessId;
+use tribunal_core::Trace;
+use tribunal_core::ids::ProcessId;
 use tribunal_wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use tribunal_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
@@ -170,7 +170,7 @@ impl Client {
 /// Builds a batch that contains one record with the given value.
 pub(super) fn batch(value: &[u8]) -> bytes::Bytes {
     let now = tribunal_serve::now();
-    let mut builder = tribunal::record::BatchBuilder::new(now);
+    let mut builder = tribunal_core::record::BatchBuilder::new(now);
     builder.append(now, None, Some(value), &[]);
     builder.build()
 }

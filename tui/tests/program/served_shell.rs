@@ -2,8 +2,8 @@
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
-use tribunal::Trace;
-use tribunal::ids::{BrokerId, ProcessId};
+use tribunal_core::Trace;
+use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest, CreateTopicsResponse,
 };

@@ -5,9 +5,9 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use tribunal::Trace;
-use tribunal::event::{ClientFact, Fact, FaultFact};
-use tribunal::time::Instant;
+use tribunal_core::Trace;
+use tribunal_core::event::{ClientFact, Fact, FaultFact};
+use tribunal_core::time::Instant;
 
 use super::serve::Client;
 use crate::files::Directory;

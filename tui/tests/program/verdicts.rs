@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 
 use serde_json::Value;
-use tribunal::{Scenario, Verdict};
+use tribunal_core::{Scenario, Verdict};
 use tribunal_tests::verdict_rules::{Clients, Rule, rules_for};
 use tribunal_tui::learn::{Exercise, StudentAnswer, grade};
 
@@ -46,9 +46,9 @@ fn cli_and_library_apply_every_verdict_rule_to_simulated_clients() {
     for rule in rules_for(Clients::Simulated) {
         let text = rule.scenario(Clients::Simulated);
         let (scenario, directory) = (Scenario::read(&text, "test.toml").expect("the scenario is valid"), directory_with(&text));
-        let (outcome, directory) = (tribunal::run(&scenario, 1), directory.path());
+        let (outcome, directory) = (tribunal_core::run(&scenario, 1), directory.path());
         rule.assert_kinds("tribunal::run", &kinds(&outcome.verdict));
-        rule.assert_kinds("tribunal::run_seeds", &kinds(&Verdict::from_batch(&tribunal::run_seeds(&scenario, 1..3))));
+        rule.assert_kinds("tribunal::run_seeds", &kinds(&Verdict::from_batch(&tribunal_core::run_seeds(&scenario, 1..3))));
 
         let run = tribunal(directory, &["run", "test.toml", "--seed", "1", "--json"]);
         match rule.failure {
@@ -182,6 +182,6 @@ fn session_whose_replay_diverges_does_not_pass() {
         assert!(text.contains("FAILED: the replay differs from the session at step 750, so only 750 of its 1660 events"), "{text}");
     }
     // The replay continues after the divergence, so that `watch` can show how this version handles the same requests.
-    let session = tribunal::live::replay::SessionFile::read(&data.join("group-503e6174.session")).expect("the session opens");
+    let session = tribunal_core::live::replay::SessionFile::read(&data.join("group-503e6174.session")).expect("the session opens");
     assert!(session.replay().expect("the session is not corrupt").trace.events.len() > 1_500);
 }

@@ -1,8 +1,8 @@
 //! Writes a run for `tribunal export`, as an animated image or as a web page.
 
-use tribunal::ids::Offset;
 use tribunal_console::problem::Problem;
 use tribunal_console::source::{self, ScenarioOptions};
+use tribunal_core::ids::Offset;
 use tribunal_screen::launch;
 use tribunal_screen::screen::Model;
 

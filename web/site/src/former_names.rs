@@ -3,7 +3,7 @@
 use crate::page::Page;
 use crate::page::link::FrameLink;
 use crate::scene::{FlowRun, Focus, RecordSelector, Scene, SceneError, SceneForm};
-use tribunal::trace::Trace;
+use tribunal_core::trace::Trace;
 
 /// The path, the media type and the contents of the files that a server once had to provide. A page that is completed from
 /// [`INDEX`](crate::html::INDEX) now contains its scripts and styles, so these files are empty.

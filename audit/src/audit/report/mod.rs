@@ -6,9 +6,9 @@ mod problems;
 
 use std::collections::BTreeSet;
 
-use tribunal::event::counted;
 use tribunal_console::files::quoted;
 use tribunal_console::output::escape_line;
+use tribunal_core::event::counted;
 
 use super::{Audit, Damage, Failure, Finding, Row, Setting};
 use layout::Block;

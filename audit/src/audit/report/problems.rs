@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::event::counted;
-use tribunal::trial::diagnosis::Incident;
+use tribunal_core::event::counted;
+use tribunal_core::trial::diagnosis::Incident;
 
 use super::layout::Block;
 use super::{Report, as_options};

@@ -1,7 +1,7 @@
 //! Finds combinations of settings with which the servers or the clients cannot work.
 
-use tribunal::config::{Owner, known};
-use tribunal::event::counted;
+use tribunal_core::config::{Owner, known};
+use tribunal_core::event::counted;
 
 use super::{DEFAULT_FACTOR, ImportedCluster, internal_topics};
 use crate::import::inventory::{ClientFile, Entry, Inventory, last_entry};

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::config::{Owner, Release};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Owner, Release};
 
 use super::{DEFAULT_FACTOR, MIN_ISR};
 use crate::import::inventory::{Entry, Inventory, Location};

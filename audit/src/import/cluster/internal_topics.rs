@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
 
 use super::{ImportedCluster, MIN_ISR, UNCLEAN_ELECTION};
 use crate::audit::placement::max_replicas_per_rack;

@@ -6,10 +6,10 @@ pub(super) mod internal_topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::config::{Owner, Release};
-use tribunal::event::counted;
-use tribunal::ids::{BrokerId, BrokerSet};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Owner, Release};
+use tribunal_core::event::counted;
+use tribunal_core::ids::{BrokerId, BrokerSet};
 
 use self::effective::{Dynamic, Effective};
 use super::ImportOptions;

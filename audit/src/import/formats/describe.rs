@@ -10,8 +10,8 @@ mod lines;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use tribunal::event::counted;
 use tribunal_console::problem::Problem;
+use tribunal_core::event::counted;
 
 use crate::import::inventory::{Entry, Inventory, Location, TopicFile};
 pub(super) use brokers::add_brokers;

@@ -11,8 +11,8 @@ mod yaml;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use tribunal::config::{Owner, Release};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Owner, Release};
 
 use super::inventory::{Inventory, Location};
 use super::notes::Notes;
@@ -30,7 +30,7 @@ const KINDS: &str = "expected server.properties, a client's .properties, the out
 /// Returns whether a command-line argument names a scenario rather than a configuration file.
 #[must_use]
 pub fn is_scenario(path: &Path) -> bool {
-    let is_built_in = !path.exists() && path.to_str().is_some_and(|name| tribunal::scenario::embedded(name).is_some());
+    let is_built_in = !path.exists() && path.to_str().is_some_and(|name| tribunal_core::scenario::embedded(name).is_some());
     is_built_in || has_extension(path, &["toml"])
 }
 
@@ -144,7 +144,8 @@ fn read_text(path: &Path) -> Result<String, Problem> {
         Some(contents) => Ok(Box::new(contents) as Box<dyn Read>),
         None => std::fs::File::open(path).map(|file| Box::new(file) as Box<dyn Read>),
     };
-    let read = opened.and_then(tribunal::encoding::decode).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    let read =
+        opened.and_then(tribunal_core::encoding::decode).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     match read {
         Err(error) if error.kind() == ErrorKind::NotFound => return Err(load_error("no such file", "check the path")),
         Err(error) => return Err(Problem::new(format!("cannot read {}: {error}", path.display()))),

@@ -5,10 +5,10 @@ pub(super) mod weakest;
 
 use std::collections::BTreeMap;
 
-use tribunal::config::{
+use tribunal_console::problem::Problem;
+use tribunal_core::config::{
     BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, Key, Owner, ProducerConfig, Profile, TopicConfig, known,
 };
-use tribunal_console::problem::Problem;
 
 use super::inventory::Entry;
 use super::notes::Notes;
@@ -254,7 +254,7 @@ pub(super) fn without_defaults(owner: Owner, settings: &mut Settings) {
     let varies = |name: &str| {
         [owner, Owner::Topic]
             .into_iter()
-            .flat_map(|it| tribunal::config::Release::latest().defaults(it, Profile::Kafka))
+            .flat_map(|it| tribunal_core::config::Release::latest().defaults(it, Profile::Kafka))
             .any(|(key, _)| key == name)
     };
     let is_default =

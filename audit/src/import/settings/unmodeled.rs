@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use tribunal::config::{Owner, known};
+use tribunal_core::config::{Owner, known};
 
 use self::Condition::{Above, Below, Not, OlderThan, Set};
 use crate::import::inventory::Entry;

@@ -1,6 +1,6 @@
 //! Selects the value that protects records least, for a setting on which several servers or topics disagree.
 
-use tribunal::config::Owner;
+use tribunal_core::config::Owner;
 
 use super::Setting;
 

@@ -4,9 +4,9 @@ mod reduction;
 
 use std::collections::BTreeMap;
 
-use tribunal::config::Owner;
-use tribunal::event::counted;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
+use tribunal_core::event::counted;
 
 use super::cluster::{DEFAULT_FACTOR, ImportedCluster, MIN_ISR, internal_topics};
 use super::inventory::{Entry, Inventory, Location, TopicFile};

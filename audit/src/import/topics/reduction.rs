@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as MapEntry;
 
-use tribunal::config::Owner;
+use tribunal_core::config::Owner;
 
 use super::ImportedTopic;
 use crate::audit::placement::{max_replicas_per_rack, riskiest_partitions};

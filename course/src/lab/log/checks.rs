@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, BrokerSet, ProcessId, Step};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, BrokerSet, ProcessId, Step};
 
 use super::clients::{FetchedRecord, MAX_RECORDS, RecordId, Request, RequestKind, Response};
 use super::disk::Record;

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use tribunal::choice::{ChoiceKind, Subject};
-use tribunal::error::ErrorCode;
-use tribunal::event::{Acks, ClientFact, PollFacts, PositionReason, ReadRecord, SentRecord, WorldFact};
-use tribunal::ids::{BrokerId, Incarnation, LeaderEpoch, Offset, ProcessId, SendId, Step};
-use tribunal::time::Timestamp;
+use tribunal_core::choice::{ChoiceKind, Subject};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{Acks, ClientFact, PollFacts, PositionReason, ReadRecord, SentRecord, WorldFact};
+use tribunal_core::ids::{BrokerId, Incarnation, LeaderEpoch, Offset, ProcessId, SendId, Step};
+use tribunal_core::time::Timestamp;
 
 use super::checks::History;
 use super::events::{PARTITION, error_code, identify};

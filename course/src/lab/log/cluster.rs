@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
-use tribunal::event::{ClientFact, ControllerFact, LogFact, ReplicaFact, TruncationReason, WorldFact};
-use tribunal::ids::{BrokerEpoch, BrokerId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
+use tribunal_core::event::{ClientFact, ControllerFact, LogFact, ReplicaFact, TruncationReason, WorldFact};
+use tribunal_core::ids::{BrokerEpoch, BrokerId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
 
 use super::checks::History;
 use super::clients::{Clients, RequestKind, parse_response};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use tribunal::event::ControllerFact;
-use tribunal::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch};
+use tribunal_core::event::ControllerFact;
+use tribunal_core::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch};
 
 use super::events::{PARTITION, partition_changed};
 use super::network::{Network, object};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, BrokerSet, Incarnation};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, BrokerSet, Incarnation};
 
 use super::checks::History;
 use super::clients::{Request, RequestKind, Response};

@@ -6,19 +6,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::{Map, Value};
-use tribunal::error::ErrorCode;
-use tribunal::event::{
+use tribunal_console::lab_trace;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{
     ApiKey, BatchFacts, ControllerFact, Event, Fact, FaultFact, FaultIndex, MessageFacts, PartitionFacts, ProducerFacts, Purpose,
     RecordFacts, RecoveryFacts, ReplicaFact, RunFacts, TopicFacts, WorldFact,
 };
-use tribunal::ids::{
+use tribunal_core::ids::{
     BrokerId, CorrelationId, Digest, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, ProcessId, ProducerEpoch, ProducerId,
     Sequence, Step, TopicId, TopicPartition,
 };
-use tribunal::record::digest;
-use tribunal::time::{CausalContext, Instant, Timestamp};
-use tribunal::trace::{FORMAT, Recorder, Trace};
-use tribunal_console::lab_trace;
+use tribunal_core::record::digest;
+use tribunal_core::time::{CausalContext, Instant, Timestamp};
+use tribunal_core::trace::{FORMAT, Recorder, Trace};
 
 use super::cluster::Case;
 use super::disk::{Contents, Record};

@@ -1,9 +1,9 @@
 //! Generates and injects the faults of a run.
 
-use tribunal::choice::{ChoiceKind, Choices, Distribution, Randomness, Subject};
-use tribunal::event::{CrashKind, FaultFact, FaultIndex, WorldFact};
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::time::{Duration, Instant};
+use tribunal_core::choice::{ChoiceKind, Choices, Distribution, Randomness, Subject};
+use tribunal_core::event::{CrashKind, FaultFact, FaultIndex, WorldFact};
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::time::{Duration, Instant};
 
 use super::controller::Controller;
 use super::network::{LinkFault, Network};

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::{Mutex, PoisonError};
 
-use tribunal::trial::explore::{Plan, explore};
+use tribunal_core::trial::explore::{Plan, explore};
 
 use super::application::recorded_run;
 use super::launcher::{Launcher, shortened};

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
-use tribunal::choice::{ChoiceKind, Subject};
-use tribunal::event::{ConnectionNumber, DropReason, FaultIndex, NetworkFact};
-use tribunal::ids::{Incarnation, ProcessId, Step};
+use tribunal_core::choice::{ChoiceKind, Subject};
+use tribunal_core::event::{ConnectionNumber, DropReason, FaultIndex, NetworkFact};
+use tribunal_core::ids::{Incarnation, ProcessId, Step};
 
 use super::events;
 use super::state::State;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use tempfile::NamedTempFile;
-use tribunal::ids::BrokerId;
+use tribunal_core::ids::BrokerId;
 use tribunal_serve::instances::ProcessGroup;
 
 use super::violation::ViolationKind;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::choice::{ChoiceKind, Choices, Distribution, Randomness, Subject};
-use tribunal::event::Fact;
-use tribunal::ids::{BrokerId, BrokerSet, Incarnation, ProcessId, Step};
+use tribunal_core::choice::{ChoiceKind, Choices, Distribution, Randomness, Subject};
+use tribunal_core::event::Fact;
+use tribunal_core::ids::{BrokerId, BrokerSet, Incarnation, ProcessId, Step};
 
 use super::disk::{Contents, Disk};
 use super::events::EventLog;

@@ -1,6 +1,6 @@
 //! The ways in which a broker program can fail a run.
 
-use tribunal::ids::Step;
+use tribunal_core::ids::Step;
 
 /// The kind of a violation, in increasing order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,12 +1,12 @@
 //! Adds the symptom, the cause and the steps of an incident to a failed goal. Finding the fix is the student's task.
 
-use tribunal::check::Status;
-use tribunal::event::keys::one_line;
-use tribunal::scenario::Scenario;
-use tribunal::trace::narration::timeline::TimelineLine;
-use tribunal::trial::Outcome;
-use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 use tribunal_console::incidents;
+use tribunal_core::check::Status;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::narration::timeline::TimelineLine;
+use tribunal_core::trial::Outcome;
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 
 use super::{EvidenceSource, GoalFailure, GradedStep};
 

@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tribunal::check::CheckInfo;
-use tribunal::ids::Step;
-use tribunal::trace::{Trace, TraceError};
 use tribunal_console::files::quoted;
+use tribunal_core::check::CheckInfo;
+use tribunal_core::ids::Step;
+use tribunal_core::trace::{Trace, TraceError};
 
 /// The result of grading an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use serde::Deserialize;
-use tribunal::check::{self, Counts};
-use tribunal::scenario::embedded;
+use tribunal_core::check::{self, Counts};
+use tribunal_core::scenario::embedded;
 
 use super::{Pack, variables};
 use crate::learn::exercise::{Exercise, Goal, GoalOptions, WrongAnswer};

@@ -7,7 +7,7 @@ use std::str::Chars;
 
 use serde::Deserialize;
 use toml::{Table, Value};
-use tribunal::record::digest;
+use tribunal_core::record::digest;
 
 use crate::learn::grade::first_seed;
 

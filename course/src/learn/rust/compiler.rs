@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use tribunal::scenario::ScenarioError;
+use tribunal_core::scenario::ScenarioError;
 
 use super::forbidden_keywords::find_forbidden;
 use super::source::library;

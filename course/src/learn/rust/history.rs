@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::event::{Acks, ClientFact, Event, Fact, GroupFact, GroupId, LogFact, ReplicaFact};
-use tribunal::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
-use tribunal::trace::Trace;
+use tribunal_core::event::{Acks, ClientFact, Event, Fact, GroupFact, GroupId, LogFact, ReplicaFact};
+use tribunal_core::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::trace::Trace;
 
 /// The functions for which a history is defined.
 pub(super) const PROPERTIES: [&str; 4] = ["all_kept", "in_order", "none_skipped", "stored_once"];

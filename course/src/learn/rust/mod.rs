@@ -25,10 +25,10 @@ mod process;
 mod source;
 mod student_functions;
 
-use tribunal::check::{self, Status};
-use tribunal::ids::{Offset, Step};
-use tribunal::scenario::ScenarioError;
-use tribunal::trial::{Outcome, Trial};
+use tribunal_core::check::{self, Status};
+use tribunal_core::ids::{Offset, Step};
+use tribunal_core::scenario::ScenarioError;
+use tribunal_core::trial::{Outcome, Trial};
 
 use super::answer::{AnswerSource, StudentAnswer};
 use super::exercise::{Exercise, Goal, RustTask};

@@ -11,7 +11,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
-use tribunal::trace::keys::is_printable;
+use tribunal_core::trace::keys::is_printable;
 
 use super::compiler::Program;
 

@@ -1,7 +1,7 @@
 //! Generates the starter, the solution and the `kafka` support crate from the library's source code.
 
-use tribunal::KAFKA_SOURCES as SOURCES;
 use tribunal_console::text::wrapped;
+use tribunal_core::KAFKA_SOURCES as SOURCES;
 
 /// The source of the support crate, without the built-in functions.
 const PRELUDE: &str = include_str!("../../../exercises/rust/kafka.rs");

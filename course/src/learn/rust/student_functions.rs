@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use tribunal::client::assignor::{self, Assignment, AssignorMember};
-use tribunal::config::Strategy;
-use tribunal::event::CleaningReason;
-use tribunal::ids::{BrokerSet, LeaderEpoch, Offset, PartitionIndex};
-use tribunal::log::{EpochEntry, end_offset_for, why_dropped};
-use tribunal::protocol::NamedPartition;
-use tribunal::record::clean::SeenRecord;
-use tribunal::replica::FollowerProgress;
-use tribunal::replica::leader::lowest_end;
-use tribunal::scenario::Functions;
+use tribunal_core::client::assignor::{self, Assignment, AssignorMember};
+use tribunal_core::config::Strategy;
+use tribunal_core::event::CleaningReason;
+use tribunal_core::ids::{BrokerSet, LeaderEpoch, Offset, PartitionIndex};
+use tribunal_core::log::{EpochEntry, end_offset_for, why_dropped};
+use tribunal_core::protocol::NamedPartition;
+use tribunal_core::record::clean::SeenRecord;
+use tribunal_core::replica::FollowerProgress;
+use tribunal_core::replica::leader::lowest_end;
+use tribunal_core::scenario::Functions;
 
 use super::process::{AnswerProcess, ProcessFailure};
 

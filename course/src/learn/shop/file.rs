@@ -4,8 +4,8 @@
 //! workload: the order rate, the processing times and the clients' start times. Faults in the student's file are ignored. Without
 //! these restrictions, a student could pass by removing all the orders.
 
-use tribunal::scenario::{Document, Scenario, ScenarioError};
-use tribunal::trial::Trial;
+use tribunal_core::scenario::{Document, Scenario, ScenarioError};
+use tribunal_core::trial::Trial;
 
 use super::skipped::with_skipped_solutions;
 use super::{Orders, ShopStage, append_section};

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::{ClientFact, Event, Fact};
-use tribunal::ids::{Digest, Step};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::Trace;
+use tribunal_core::event::{ClientFact, Event, Fact};
+use tribunal_core::ids::{Digest, Step};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::Trace;
 
 /// The maximum time from placing a customer order to packing it. An order that exceeds this limit counts as late.
 const PACKING_DEADLINE: Duration = Duration::from_secs(3);

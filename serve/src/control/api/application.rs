@@ -8,8 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tribunal::live::Live;
-use tribunal::time::Duration;
+use tribunal_core::live::Live;
+use tribunal_core::time::Duration;
 
 use super::ApiResult;
 use crate::control::{ClusterControl, ControlError, ControlErrorKind, DEFAULT_APPLICATION, InputRecord};

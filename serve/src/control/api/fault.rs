@@ -1,8 +1,8 @@
 //! Converts a fault from JSON to the scenario format.
 
 use serde_json::{Map, Value};
-use tribunal::scenario::fault_kinds::is_timing_key;
-use tribunal::scenario::{Document, Literal};
+use tribunal_core::scenario::fault_kinds::is_timing_key;
+use tribunal_core::scenario::{Document, Literal};
 
 use crate::control::{ControlError, ControlErrorKind};
 

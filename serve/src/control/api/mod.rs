@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use tribunal::live::Live;
+use tribunal_core::live::Live;
 
 use crate::control::{
     ClusterControl, ControlError, ControlErrorKind, DEFAULT_APPLICATION, Isolation, Outage, OutageSpec, TopicOptions, TopicRecord,

@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use serde_json::json;
-use tribunal::Trace;
-use tribunal::escape::{quoted, shown};
-use tribunal::event::keys::one_line;
-use tribunal::event::{ClientFact, Fact};
-use tribunal::ids::Step;
-use tribunal::live::Live;
-use tribunal::time::Duration;
-use tribunal::trial::diagnosis::Diagnosis;
-use tribunal::trial::verdict::{Allowance, Requirements, Verdict, VerdictStatus};
+use tribunal_core::Trace;
+use tribunal_core::escape::{quoted, shown};
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{ClientFact, Fact};
+use tribunal_core::ids::Step;
+use tribunal_core::live::Live;
+use tribunal_core::time::Duration;
+use tribunal_core::trial::diagnosis::Diagnosis;
+use tribunal_core::trial::verdict::{Allowance, Requirements, Verdict, VerdictStatus};
 
 use super::ApiResult;
 use crate::application::diagnose;

@@ -1,11 +1,11 @@
 //! Injects the fault of an outage that has hit a client, and reports whom each outage hit.
 
 use serde::Serialize;
-use tribunal::event::ApiKey;
-use tribunal::ids::ProcessId;
-use tribunal::live::Live;
-use tribunal::scenario::{Document, Literal};
-use tribunal::time::{Duration, Instant};
+use tribunal_core::event::ApiKey;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::{Document, Literal};
+use tribunal_core::time::{Duration, Instant};
 
 use super::{Outage, OutageSpec, ProtocolEvent};
 use crate::control::{ClusterControl, session_timeout};

@@ -3,7 +3,7 @@
 //! The seeds take turns among the variants of the selected outages, so that a short range of seeds tries each of them. In the first
 //! round, an outage starts as early as possible. In later rounds, it starts at a random time, and every second round adds other outages.
 
-use tribunal::time::Duration;
+use tribunal_core::time::Duration;
 use xxhash_rust::xxh64::xxh64;
 
 use super::{Outage, OutageSpec, ProtocolEvent};

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use tribunal::scenario::{format_time, read_time};
-use tribunal::time::Duration;
+use tribunal_core::scenario::{format_time, read_time};
+use tribunal_core::time::Duration;
 
 use super::Outage;
 use crate::control::{ControlError, ControlErrorKind};

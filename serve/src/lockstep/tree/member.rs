@@ -6,7 +6,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant as RealInstant};
 
-use tribunal::time::Instant;
+use tribunal_core::time::Instant;
 use tribunal_lockstep::protocol::{FrameBuilder, FrameHeader, HEADER_BYTES, Message, messages};
 
 use super::super::inspect::{self, Obstacle, TICKS_PER_SECOND};

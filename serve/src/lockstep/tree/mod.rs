@@ -16,9 +16,9 @@ use std::process::Command;
 use std::rc::Rc;
 
 use rustix::process::{Pid, Signal, kill_process};
-use tribunal::sim::clock::Clock;
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant, Timestamp};
+use tribunal_core::sim::clock::Clock;
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant, Timestamp};
 use tribunal_lockstep::protocol::{Message, NEVER, messages};
 
 use super::{Brokers, Destination, Lockstep};

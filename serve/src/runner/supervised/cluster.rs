@@ -1,10 +1,10 @@
 //! Defines and starts the cluster of a supervised test.
 
-use tribunal::ids::ProcessId;
-use tribunal::live::external_clients::Gateway;
-use tribunal::live::{ClusterDefinition, Live};
-use tribunal::scenario::{Document, FaultAction, Role, Scenario, ScenarioError, Target};
-use tribunal::time::{Duration, Timestamp};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::external_clients::Gateway;
+use tribunal_core::live::{ClusterDefinition, Live};
+use tribunal_core::scenario::{Document, FaultAction, Role, Scenario, ScenarioError, Target};
+use tribunal_core::time::{Duration, Timestamp};
 
 use super::{Run, SupervisedTest};
 use crate::application::MonitoredHost;

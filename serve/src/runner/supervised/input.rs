@@ -6,9 +6,9 @@
 use std::collections::VecDeque;
 use std::path::Path;
 
-use tribunal::encoding::read_text;
-use tribunal::live::Live;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::encoding::read_text;
+use tribunal_core::live::Live;
+use tribunal_core::time::{Duration, Instant};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::SetupError;

@@ -12,13 +12,13 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use serde_json::json;
-use tribunal::event::counted;
-use tribunal::live::Live;
-use tribunal::scenario::{Document, Scenario};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::narration::fault::FaultSentence;
-use tribunal::trial::shrink::fault_document;
-use tribunal::trial::verdict::{FailureKind, FailureReason, VerdictStatus};
+use tribunal_core::event::counted;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::narration::fault::FaultSentence;
+use tribunal_core::trial::shrink::fault_document;
+use tribunal_core::trial::verdict::{FailureKind, FailureReason, VerdictStatus};
 
 use super::{ApplicationExit, ClusterVerdict, ExpectedValues, Interrupt, RunFacts, TestCluster, TestPlan};
 use crate::control::api::verdict::watch_command;
@@ -339,7 +339,7 @@ impl ActiveRun<'_> {
             rows.push(("stuck", text));
         }
         for destination in supervisor.lockstep.iter().flat_map(|lockstep| &lockstep.refused) {
-            let option = tribunal::escape::quoted(destination);
+            let option = tribunal_core::escape::quoted(destination);
             rows.push(("refused", format!("a connection to {destination}; to permit it, pass --allow-connection {option}")));
         }
         rows

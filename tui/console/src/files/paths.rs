@@ -12,7 +12,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
-use tribunal::live::replay::is_session_file;
+use tribunal_core::live::replay::is_session_file;
 
 /// The maximum length of a chain of symbolic links, as on Linux.
 const LINKS_MAX: usize = 40;

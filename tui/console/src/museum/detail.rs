@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use super::WIDTH;
 use crate::run::diagnosis::DiagnosisReport;
 use crate::text::wrapped;
-use tribunal::check::Status;
-use tribunal::scenario::Scenario;
-use tribunal::trial::diagnosis::{Diagnosis, Experiments};
+use tribunal_core::check::Status;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments};
 
 use super::exhibit::{Exhibit, ExhibitRun};
 use crate::output;

@@ -3,16 +3,16 @@
 use std::ops::{ControlFlow, Range};
 
 use serde_json::{Value, json};
-use tribunal::check::{CheckResult, Status};
-use tribunal::choice::Randomness;
-use tribunal::event::counted;
-use tribunal::scenario::Allowance;
-use tribunal::scenario::{CountSpec, Expectation, Scenario};
-use tribunal::trace::fingerprint::Fingerprint;
-use tribunal::trial::explore::{Plan, explore};
-use tribunal::trial::reporting::scenario_digest;
-use tribunal::trial::{Outcome, Trial};
-use tribunal::{FailureKind, FailureReason};
+use tribunal_core::check::{CheckResult, Status};
+use tribunal_core::choice::Randomness;
+use tribunal_core::event::counted;
+use tribunal_core::scenario::Allowance;
+use tribunal_core::scenario::{CountSpec, Expectation, Scenario};
+use tribunal_core::trace::fingerprint::Fingerprint;
+use tribunal_core::trial::explore::{Plan, explore};
+use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_core::trial::{Outcome, Trial};
+use tribunal_core::{FailureKind, FailureReason};
 
 use crate::problem::Problem;
 

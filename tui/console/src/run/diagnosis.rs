@@ -1,9 +1,9 @@
 //! Prints the incidents of a run. The symptom of each incident appears before its experiments start.
 
-use tribunal::check::loss::without_setting;
-use tribunal::event::counted;
-use tribunal::scenario::Scenario;
-use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident};
+use tribunal_core::check::loss::without_setting;
+use tribunal_core::event::counted;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident};
 
 use super::printer::{Color, Printer};
 use crate::output;

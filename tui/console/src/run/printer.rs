@@ -3,7 +3,7 @@
 use std::io::{IsTerminal as _, Write as _};
 
 use crossterm::terminal;
-use tribunal::event::Symbol;
+use tribunal_core::event::Symbol;
 
 use crate::output;
 use crate::problem::Problem;

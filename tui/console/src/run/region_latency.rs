@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use tribunal::event::counted;
-use tribunal::event::{Acks, ApiKey, ClientFact, Event, Fact, NetworkFact};
-use tribunal::ids::{Digest, ProcessId, SendId};
-use tribunal::scenario::{Geography, Region};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::{Names, Trace};
+use tribunal_core::event::counted;
+use tribunal_core::event::{Acks, ApiKey, ClientFact, Event, Fact, NetworkFact};
+use tribunal_core::ids::{Digest, ProcessId, SendId};
+use tribunal_core::scenario::{Geography, Region};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::{Names, Trace};
 
 pub struct RegionLatencies<'s> {
     geography: &'s Geography,

@@ -1,15 +1,15 @@
 //! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
 
-use tribunal::check::{CheckResult, Status, check_info};
-use tribunal::event::{Acks, counted};
-use tribunal::ids::Step;
-use tribunal::scenario::{Omissions, ProducerSpec, Scenario, ScenarioKind, embedded};
-use tribunal::trace::fold::{self, CollapsedEvents, Part};
-use tribunal::trace::narration::line::line;
-use tribunal::trace::narration::timeline::{self, TimelineLine};
-use tribunal::trace::{PROGRAM, Trace};
-use tribunal::trial::Outcome;
-use tribunal::trial::diagnosis::{Diagnosis, IncidentKind};
+use tribunal_core::check::{CheckResult, Status, check_info};
+use tribunal_core::event::{Acks, counted};
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::{Omissions, ProducerSpec, Scenario, ScenarioKind, embedded};
+use tribunal_core::trace::fold::{self, CollapsedEvents, Part};
+use tribunal_core::trace::narration::line::line;
+use tribunal_core::trace::narration::timeline::{self, TimelineLine};
+use tribunal_core::trace::{PROGRAM, Trace};
+use tribunal_core::trial::Outcome;
+use tribunal_core::trial::diagnosis::{Diagnosis, IncidentKind};
 
 use super::diagnosis::DiagnosisReport;
 use super::printer::{Color, Printer};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::trace::fingerprint::RunIdentity;
-use tribunal::trial::batch::Batch;
+use tribunal_core::trace::fingerprint::RunIdentity;
+use tribunal_core::trial::batch::Batch;
 
 use super::commands::{RunIdentities, reported_seeds};
 

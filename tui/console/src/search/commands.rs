@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use tribunal::Trial;
-use tribunal::scenario::{Scenario, run_text};
-use tribunal::trace::REVISION;
-use tribunal::trace::fingerprint::{Fingerprint, RunDigest, RunIdentity, ScenarioDigest};
-use tribunal::trial::batch::{Batch, Failure};
-use tribunal::trial::reporting::scenario_digest;
+use tribunal_core::Trial;
+use tribunal_core::scenario::{Scenario, run_text};
+use tribunal_core::trace::REVISION;
+use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest, RunIdentity, ScenarioDigest};
+use tribunal_core::trial::batch::{Batch, Failure};
+use tribunal_core::trial::reporting::scenario_digest;
 
 use super::report::RerunCommand;
 use super::results::ResultsHeader;

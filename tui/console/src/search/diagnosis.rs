@@ -1,9 +1,9 @@
 //! Explains one failure after a search has ended. The explanation costs one more run, and it includes no experiments.
 
 use serde_json::{Value, json};
-use tribunal::scenario::Scenario;
-use tribunal::trial::batch::Batch;
-use tribunal::trial::diagnosis::{Diagnosis, Incident};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trial::batch::Batch;
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 use tribunal_serve::json::incident_json;
 
 use crate::problem::Problem;

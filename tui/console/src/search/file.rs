@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use crate::files::replace;
 use serde::{Deserialize, Serialize};
-use tribunal::encoding::decode;
-use tribunal::trace::REVISION;
-use tribunal::trace::fingerprint::RunDigest;
-use tribunal::trial::batch::Batch;
+use tribunal_core::encoding::decode;
+use tribunal_core::trace::REVISION;
+use tribunal_core::trace::fingerprint::RunDigest;
+use tribunal_core::trial::batch::Batch;
 
 use super::combined::{CombinedRuns, can_add};
 use super::commands::RunIdentities;

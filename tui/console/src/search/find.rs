@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use tribunal::Trial;
-use tribunal::event::counted;
-use tribunal::trace::fingerprint::Fingerprint;
-use tribunal::trial::explore::explore;
-use tribunal::trial::reporting::scenario_digest;
+use tribunal_core::Trial;
+use tribunal_core::event::counted;
+use tribunal_core::trace::fingerprint::Fingerprint;
+use tribunal_core::trial::explore::explore;
+use tribunal_core::trial::reporting::scenario_digest;
 
 use super::diagnosis::SeedIncident;
 use super::run::SeedSearch;

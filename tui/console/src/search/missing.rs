@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::counted;
-use tribunal::trial::explore::Shard;
+use tribunal_core::event::counted;
+use tribunal_core::trial::explore::Shard;
 
 use super::file::ResultsInfo;
 

@@ -1,9 +1,9 @@
 //! Formats the results of one search, or of several merged searches, as text.
 
 use crate::files::quoted;
-use tribunal::Verdict;
-use tribunal::event::counted;
-use tribunal::trial::batch::{Batch, Duplicates, FailureKind};
+use tribunal_core::Verdict;
+use tribunal_core::event::counted;
+use tribunal_core::trial::batch::{Batch, Duplicates, FailureKind};
 
 use super::commands::ReplayCommands;
 use crate::output::{escape_line, line};

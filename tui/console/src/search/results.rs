@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use tribunal::check::{Counts, KnownKafkaBug};
-use tribunal::coverage::{CoveragePoint, MARKS};
-use tribunal::scenario::Scenario;
-use tribunal::time::Duration;
-use tribunal::trace::REVISION;
-use tribunal::trial::batch::{Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait};
-use tribunal::trial::verdict::Verdict;
+use tribunal_core::check::{Counts, KnownKafkaBug};
+use tribunal_core::coverage::{CoveragePoint, MARKS};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::REVISION;
+use tribunal_core::trial::batch::{Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait};
+use tribunal_core::trial::verdict::Verdict;
 
 use super::commands::{ReplayCommands, reported_seeds};
 use super::report::RerunCommand;
@@ -272,7 +272,7 @@ pub use self::{ResultsHeader as Head, batch_json as of_batch, failure_json as of
 
 #[cfg(test)]
 mod tests {
-    use tribunal::trial::batch::COUNTS;
+    use tribunal_core::trial::batch::COUNTS;
 
     use super::*;
 

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::json;
-use tribunal::Verdict;
-use tribunal::choice::Randomness;
-use tribunal::event::counted;
-use tribunal::scenario::Scenario;
-use tribunal::trace::REVISION;
-use tribunal::trial::batch::{Batch, Failure};
-use tribunal::trial::explore::Plan;
+use tribunal_core::Verdict;
+use tribunal_core::choice::Randomness;
+use tribunal_core::event::counted;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::REVISION;
+use tribunal_core::trial::batch::{Batch, Failure};
+use tribunal_core::trial::explore::Plan;
 
 use super::combined::CombinedRuns;
 use super::commands::{ReplayCommands, save_stored};
@@ -94,7 +94,7 @@ impl SeedSearch<'_> {
         }
         let mut saved = Ok(());
         // The text report names only the worst run of each kind, but the JSON output lists every run.
-        let trial = tribunal::Trial::new(scenario).condensed(!self.json);
+        let trial = tribunal_core::Trial::new(scenario).condensed(!self.json);
         let mut batch = trial.run_plan_with_digests(plan, &previous.done, |batch, last, digest| {
             if let Some(digest) = digest {
                 commands.add(last, digest, (!self.json).then_some(batch));

@@ -1,11 +1,11 @@
 //! The edits that add, remove and replace producers and consumers.
 
-use tribunal::event::keys::one_line;
-use tribunal::ids::ProcessId;
-use tribunal::scenario::{Document, Literal};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::narration::join_names;
-use tribunal::trace::view::ProcessState;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::scenario::{Document, Literal};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::narration::join_names;
+use tribunal_core::trace::view::ProcessState;
 
 use super::transactions::Phase;
 use super::{Editor, Outcome, check_limit};

@@ -5,13 +5,13 @@
 mod clients;
 pub(crate) mod transactions;
 
-use tribunal::error::ErrorCode;
-use tribunal::event::is_internal;
-use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
-use tribunal::scenario::fault_kinds::FaultKind;
-use tribunal::scenario::{Document, Literal};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::view::ProcessState;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::is_internal;
+use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
+use tribunal_core::scenario::fault_kinds::FaultKind;
+use tribunal_core::scenario::{Document, Literal};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::view::ProcessState;
 
 use crate::action::{Action, topic_keys};
 use crate::cluster_state::{ClusterState, Participant, target_replicas};

@@ -2,9 +2,9 @@
 //!
 //! The calls are entries in the producer's `do` list, so the state of a transaction follows from the scenario, also in a saved file.
 
-use tribunal::event::{Acks, TransactionCall};
-use tribunal::scenario::{Document, ProducerSpec};
-use tribunal::time::Duration;
+use tribunal_core::event::{Acks, TransactionCall};
+use tribunal_core::scenario::{Document, ProducerSpec};
+use tribunal_core::time::Duration;
 
 use super::{Editor, Outcome};
 use crate::cluster_state::ClusterState;
@@ -37,7 +37,7 @@ impl ClusterState<'_> {
 
     pub fn transaction_phase(&self, producer: &str) -> Phase {
         let Some(spec) = self.producer_spec(producer) else { return Phase::Scripted };
-        let is_pending = |at: tribunal::time::Instant| at.since(self.now) >= Duration::from_millis(1);
+        let is_pending = |at: tribunal_core::time::Instant| at.since(self.now) >= Duration::from_millis(1);
         if spec.load.is_some_and(|load| is_pending(load.until))
             || spec.sends.iter().any(|(at, _)| is_pending(*at))
             || spec.calls.iter().any(|(at, ..)| is_pending(*at))

@@ -269,7 +269,12 @@ impl Painter<'_> {
     fn windows(&mut self) {
         if let Some(producer) = self.display.asks_key.clone() {
             let y = self.window(&format!("Send a record from {producer}"), 1);
-            self.pane.put(2, y, &format!("Key: {}█", tribunal::event::keys::one_line(self.screen.input.as_str())), theme::text());
+            self.pane.put(
+                2,
+                y,
+                &format!("Key: {}█", tribunal_core::event::keys::one_line(self.screen.input.as_str())),
+                theme::text(),
+            );
         } else if let Some(menu) = self.display.menu.take() {
             self.menu(&menu);
         } else if !self.display.why.is_empty() {

@@ -1,6 +1,6 @@
 //! Turns key presses into messages.
 
-use tribunal::ids::ProcessId;
+use tribunal_core::ids::ProcessId;
 use tribunal_screen::flow::diagram::ObjectId;
 use tribunal_screen::screen::command::{ClusterCommand, Command};
 use tribunal_screen::screen::keys::{self, KeyCode, PressedKey};

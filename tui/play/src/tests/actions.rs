@@ -1,9 +1,9 @@
 //! The effects of actions, and the reasons for which they are rejected.
 
-use tribunal::check::Status;
-use tribunal::event::Event;
-use tribunal::scenario::{LESSONS, Scenario, USE_CASES};
-use tribunal::time::Instant;
+use tribunal_core::check::Status;
+use tribunal_core::event::Event;
+use tribunal_core::scenario::{LESSONS, Scenario, USE_CASES};
+use tribunal_core::time::Instant;
 
 use super::{process, started_playground};
 use crate::cluster_state::target_replicas;
@@ -39,7 +39,7 @@ fn share_group_members_acquire_new_records() {
     playground.wait(2_000);
     let narrative = playground.narrative();
     assert!(narrative.contains("c3 joins share group queue.") && narrative.contains("has accepted \"job\"."), "{narrative}");
-    assert_eq!(tribunal::run(&playground.save_and_verify(), 1).counts.share_accepted, 1);
+    assert_eq!(tribunal_core::run(&playground.save_and_verify(), 1).counts.share_accepted, 1);
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn record_loss_is_shown_and_reproduced() {
     let loss = playground.loss_time().expect("a record is lost");
     assert!(playground.narrative().contains("The record was acknowledged but is lost."), "{}", playground.narrative());
     assert_eq!(playground.violations().map(|check| check.name).collect::<Vec<_>>(), ["any-ack-durable"]);
-    let outcome = tribunal::run(&playground.save_and_verify(), 1);
+    let outcome = tribunal_core::run(&playground.save_and_verify(), 1);
     assert_eq!((outcome.lost_records, outcome.check("any-ack-durable").map(|it| it.status)), (1, Some(Status::Violated)));
 
     playground.move_to(loss);
@@ -210,7 +210,7 @@ fn every_lesson_runs_and_accepts_actions() {
         };
         // The hashes can differ, because the playground writes a topic's configuration in alphabetical order.
         let end = playground.now();
-        let original = tribunal::run(&Scenario { duration: end.since(Instant::ZERO), ..scenario.clone() }, scenario.seed);
+        let original = tribunal_core::run(&Scenario { duration: end.since(Instant::ZERO), ..scenario.clone() }, scenario.seed);
         let outline = |events: &[Event]| -> Vec<_> {
             events.iter().filter(|event| event.at < end).map(|event| (event.at, event.process, event.fact.name())).collect()
         };

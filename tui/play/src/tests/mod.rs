@@ -11,8 +11,8 @@ mod screen;
 mod sequences;
 mod time;
 
-use tribunal::scenario::Scenario;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::{Duration, Instant};
 
 use crate::{Action, MenuId, Message, Playground, Setting, Severity};
 

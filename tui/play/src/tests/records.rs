@@ -1,6 +1,6 @@
 //! Compaction and transactions.
 
-use tribunal::ids::Offset;
+use tribunal_core::ids::Offset;
 
 use super::{process, started_playground};
 use crate::{Action, MenuId, Message, Playground, Setting};

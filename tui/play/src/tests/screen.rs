@@ -124,7 +124,8 @@ fn readme_shows_a_recording_of_the_playground() {
             '\u{1b}' => screen.press(PressedKey::Code(KeyCode::Esc)),
             key => screen.press(PressedKey::Char(key)),
         }
-        frames.push(TimedFrame { buffer: screen.frame(Rect::new(0, 0, 104, 26)), time: tribunal::Duration::from_millis(1_600) });
+        frames
+            .push(TimedFrame { buffer: screen.frame(Rect::new(0, 0, 104, 26)), time: tribunal_core::Duration::from_millis(1_600) });
     }
     assert!(screen.playground.narrative().contains("elects b2"));
     let (svg, path) = (animated_svg(&frames, 12), concat!(env!("CARGO_MANIFEST_DIR"), "/../../book/src/pictures/playground.svg"));

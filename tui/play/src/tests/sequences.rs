@@ -46,7 +46,7 @@ fn play(seed: u64) -> usize {
         );
     }
     let scenario = screen.playground.save_and_verify();
-    assert_eq!(tribunal::run(&scenario, scenario.seed).summary.failed_assertion, None, "{}", scenario.text);
+    assert_eq!(tribunal_core::run(&scenario, scenario.seed).summary.failed_assertion, None, "{}", scenario.text);
     max
 }
 

@@ -1,6 +1,6 @@
 //! Playback, stepping, undo and the checkpoints behind them.
 
-use tribunal::time::{Duration, Instant};
+use tribunal_core::time::{Duration, Instant};
 use tribunal_screen::flow::StepKind;
 
 use super::{process, started_playground};

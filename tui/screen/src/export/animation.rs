@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use ratatui_core::buffer::Buffer;
-use tribunal::time::Duration;
+use tribunal_core::time::Duration;
 
 use super::{rows, svg};
 

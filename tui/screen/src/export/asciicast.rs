@@ -15,9 +15,9 @@ use ratatui_core::layout::{Position, Rect, Size};
 use ratatui_core::terminal::{Terminal, TerminalOptions, Viewport};
 use ratatui_crossterm::CrosstermBackend;
 use serde_json::json;
-use tribunal::ids::Step;
-use tribunal::time::Duration;
-use tribunal::trace::find::Kind;
+use tribunal_core::ids::Step;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::find::Kind;
 
 use crate::screen::{Appearance, Model, frame};
 
@@ -134,7 +134,7 @@ mod tests {
     use std::sync::Arc;
 
     use serde_json::Value;
-    use tribunal::event::{Event, Fact, ReplicaFact};
+    use tribunal_core::event::{Event, Fact, ReplicaFact};
     use tribunal_tests::traces;
 
     use super::*;
@@ -149,7 +149,7 @@ mod tests {
         let elected = traces::first(&trace.events, is_new_leader).step;
         let finding = CheckFinding {
             name: "any-ack-durable".to_owned(),
-            status: Some(tribunal::check::Status::Violated),
+            status: Some(tribunal_core::check::Status::Violated),
             step: Some(elected),
             place: None,
             detail: String::new(),

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::event::{ClientFact, ControllerFact, Event, Fact, LogFact, ReplicaFact};
-use tribunal::ids::{Offset, ProcessId, TopicPartition};
-use tribunal::scenario::MUSEUM;
+use tribunal_core::event::{ClientFact, ControllerFact, Event, Fact, LogFact, ReplicaFact};
+use tribunal_core::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_core::scenario::MUSEUM;
 
 use super::tests::{RUNS, read, walk};
 use super::{FlowStep, StepKind};

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::event::Event;
-use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal::scenario::{FlowSpec, Layer, LessonSpec, Scenario};
+use tribunal_core::event::Event;
+use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::scenario::{FlowSpec, Layer, LessonSpec, Scenario};
 
 use super::Flow;
 use super::participants::{Participants, PartitionRow};
@@ -65,7 +65,7 @@ pub(super) struct LessonScript {
 impl LessonScript {
     pub fn from_scenario(scenario: &Scenario, events: &[Event], with_guide: bool) -> Self {
         let lesson = scenario.lesson();
-        let steps = tribunal::guide::stop_steps(scenario, events).into_iter().enumerate();
+        let steps = tribunal_core::guide::stop_steps(scenario, events).into_iter().enumerate();
         let guide_step = |(index, step): (usize, Option<Step>)| {
             Some(GuidePosition { step: step?, index, flow: lesson.stops.get(index).cloned()? })
         };

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::event::{ClientFact, Event, Fact, LogFact};
-use tribunal::ids::{Digest, Offset, Step, TopicPartition};
-use tribunal::scenario::Layer;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::record_history::{at_offset, record_history};
-use tribunal::trace::view::{TransactionOutcome, TransactionRole};
-use tribunal::trace::{Names, View};
+use tribunal_core::event::{ClientFact, Event, Fact, LogFact};
+use tribunal_core::ids::{Digest, Offset, Step, TopicPartition};
+use tribunal_core::scenario::Layer;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::record_history::{at_offset, record_history};
+use tribunal_core::trace::view::{TransactionOutcome, TransactionRole};
+use tribunal_core::trace::{Names, View};
 
 use super::{Flow, FlowStep, StepKind, Walkthrough};
 
@@ -164,7 +164,7 @@ impl Flow {
         let keys =
             digests.iter().map(|digest| self.key_label(SentRecord { digest: *digest, ..*followed })).collect::<Option<_>>()?;
         let are_orders = self.names.topic(followed.partition.topic) == "orders";
-        Some(tribunal::trace::narration::caption::Records { keys, are_orders }.to_string())
+        Some(tribunal_core::trace::narration::caption::Records { keys, are_orders }.to_string())
     }
 
     /// Marks the steps of the followed record, and the failures and recoveries that surround them.

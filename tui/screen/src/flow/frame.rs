@@ -2,7 +2,7 @@
 //!
 //! A terminal draws one character per column. It does not read events or decide what happened to a record.
 
-use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
+use tribunal_core::ids::{Digest, Offset, ProcessId, TopicPartition};
 
 /// A column and a row.
 pub type GridPoint = (i32, i32);

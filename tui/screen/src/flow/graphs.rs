@@ -1,7 +1,7 @@
 //! Samples the throughput, the lag and the size of the ISR up to a step.
 
-use tribunal::ids::{Step, TopicPartition};
-use tribunal::time::{Duration, Instant};
+use tribunal_core::ids::{Step, TopicPartition};
+use tribunal_core::time::{Duration, Instant};
 
 use super::diagram::Snapshot;
 

@@ -4,9 +4,9 @@
 //! position until the first commit. For any other consumer, the lag is measured from its position. The lag of a share group is the
 //! number of offsets from its start offset that are neither acknowledged nor archived.
 
-use tribunal::ids::Step;
-use tribunal::trace::View;
-use tribunal::trace::view::PartitionView;
+use tribunal_core::ids::Step;
+use tribunal_core::trace::View;
+use tribunal_core::trace::view::PartitionView;
 
 use super::history::{ConsumerProgress, History};
 use super::participants::{Participants, Subscriber};

@@ -9,12 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use tribunal::client::application::ApplicationSetup;
-use tribunal::event::{ClientFact, ControllerFact, Event, Fact, FaultIndex, LogFact, Names, event_at, split_at_step};
-use tribunal::ids::{ProcessId, Step, TopicPartition};
-use tribunal::scenario::{ProducerSpec, Scenario};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::View;
+use tribunal_core::client::application::ApplicationSetup;
+use tribunal_core::event::{ClientFact, ControllerFact, Event, Fact, FaultIndex, LogFact, Names, event_at, split_at_step};
+use tribunal_core::ids::{ProcessId, Step, TopicPartition};
+use tribunal_core::scenario::{ProducerSpec, Scenario};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::View;
 
 use super::history::{BuilderState, Consumption, HistoryBuilder, SLOW_ACK};
 use super::participants::FlowProducer;

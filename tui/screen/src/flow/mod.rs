@@ -38,10 +38,10 @@ mod walkthrough_tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tribunal::event::{Event, FaultFact, Names};
-use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::{Region, Scenario};
-use tribunal::trace::View;
+use tribunal_core::event::{Event, FaultFact, Names};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::scenario::{Region, Scenario};
+use tribunal_core::trace::View;
 
 use focus::LessonScript;
 pub use focus::{CellSize, FlowOptions};

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal::event::keys::{one_line, readable};
-use tribunal::event::{
+use tribunal_core::event::keys::{one_line, readable};
+use tribunal_core::event::{
     Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, Names, ShareFact, event_at, is_internal,
 };
-use tribunal::ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
 
 /// The maximum number of characters of a key or a value in a cell.
 pub(super) const LABEL_MAX: usize = 9;

@@ -1,9 +1,9 @@
 //! The short phrases that both the diagram and the captions use.
 
-use tribunal::ids::{Offset, ProcessId};
-use tribunal::time::{Duration, Timestamp};
-use tribunal::trace::View;
-use tribunal::trace::narration::join_names;
+use tribunal_core::ids::{Offset, ProcessId};
+use tribunal_core::time::{Duration, Timestamp};
+use tribunal_core::trace::View;
+use tribunal_core::trace::narration::join_names;
 
 use super::participants::columns;
 
@@ -59,7 +59,7 @@ pub(super) fn offsets(first: Offset, last: Offset) -> String {
 
 /// Joins up to four names. A longer list is replaced with its length and `noun`.
 pub(super) fn some<T: AsRef<str>>(names: &[T], noun: &str) -> String {
-    if names.len() <= 4 { join_names(names) } else { tribunal::event::counted(names.len(), noun) }
+    if names.len() <= 4 { join_names(names) } else { tribunal_core::event::counted(names.len(), noun) }
 }
 
 /// Returns the form of a verb or a noun that agrees with `count`.

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use tribunal::check::Status;
-use tribunal::scenario::{LESSONS, Layer, MUSEUM};
-use tribunal::{Scenario, Step};
+use tribunal_core::check::Status;
+use tribunal_core::scenario::{LESSONS, Layer, MUSEUM};
+use tribunal_core::{Scenario, Step};
 
 use super::layout_tests::collisions;
 use super::{FlowFrame, FlowOptions, Marker, RecordState, Shape, StepKind};
@@ -18,7 +18,7 @@ use crate::screen::{Model, Recording, ScreenMessage, ViewKind, update};
 pub(super) const SIZES: [(i32, i32); 6] = [(80, 18), (132, 34), (84, 22), (96, 19), (66, 20), (52, 26)];
 
 fn model_of(scenario: Scenario) -> Model {
-    let mut outcome = tribunal::run(&scenario, scenario.seed);
+    let mut outcome = tribunal_core::run(&scenario, scenario.seed);
     let trace = outcome.trace.take().expect("the trace is kept");
     let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, Some(Evaluation::from_outcome(outcome)))));
     model.shows = ViewKind::Flow;
@@ -189,7 +189,7 @@ fn animates_record_along_arrow() {
         let rendered = text(&model, (80, 24));
         let line = rendered.lines().find(|line| line.contains("Alice"));
         columns.extend(line.and_then(|line| Some(line[..line.find("Alice")?].chars().count())));
-        update(&mut model, ScreenMessage::Passed(tribunal::Duration::from_millis(200)));
+        update(&mut model, ScreenMessage::Passed(tribunal_core::Duration::from_millis(200)));
     }
     assert!(columns.len() > 3 && columns.is_sorted() && columns[0] + 10 < columns[columns.len() - 1], "{columns:?}");
 }
@@ -247,7 +247,7 @@ fn paginates_partitions_of_large_run() {
 
 #[test]
 fn renders_every_layer_at_every_size() {
-    let (_, text) = tribunal::scenario::embedded("transactions").expect("it is built in");
+    let (_, text) = tribunal_core::scenario::embedded("transactions").expect("it is built in");
     let mut model = read(text);
     for (index, step) in (0..model.recording.last().0).step_by(2_999).enumerate() {
         model.move_to(Step(step));

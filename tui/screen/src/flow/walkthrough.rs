@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::{ClientFact, Event, Fact, FaultFact, LogFact, ReplicaFact, event_at};
-use tribunal::ids::{Offset, Step, TopicPartition};
-use tribunal::scenario::Layer;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::View;
-use tribunal::trial::diagnosis::{Incident, IncidentKind};
+use tribunal_core::event::{ClientFact, Event, Fact, FaultFact, LogFact, ReplicaFact, event_at};
+use tribunal_core::ids::{Offset, Step, TopicPartition};
+use tribunal_core::scenario::Layer;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::View;
+use tribunal_core::trial::diagnosis::{Incident, IncidentKind};
 
 use super::diagram::Selection;
 use super::{Flow, FlowOptions, FlowStep, SentRecord, StepKind, caption, steps};
@@ -41,7 +41,7 @@ fn position(event: &Event) -> Option<(TopicPartition, Option<Offset>)> {
         Fact::Log(LogFact::RecordsAppended { partition, batch }) => Some((*partition, Some(batch.base))),
         Fact::Client(ClientFact::PositionSet { partition, offset, .. } | ClientFact::RecordProcessed { partition, offset, .. })
         | Fact::Log(LogFact::TransactionBegan { partition, first: offset, .. }) => Some((*partition, Some(*offset))),
-        fact => tribunal::trace::fold::partition(fact).map(|partition| (partition, None)),
+        fact => tribunal_core::trace::fold::partition(fact).map(|partition| (partition, None)),
     }
 }
 
@@ -88,7 +88,7 @@ impl Walkthrough {
     /// Replaces each fault that only stops a process or moves its clock with that effect, which the diagram can show.
     pub(super) fn resolve_faults(&mut self, events: &[Event], has_scope: impl Fn(&FaultFact) -> bool) {
         let resolve = |step: Step| {
-            let (event, later) = tribunal::event::split_at_step(events, step).1.split_first()?;
+            let (event, later) = tribunal_core::event::split_at_step(events, step).1.split_first()?;
             let is_indirect = matches!(&event.fact, Fact::Fault(fault) if !has_scope(fault));
             later
                 .iter()

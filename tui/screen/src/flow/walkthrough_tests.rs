@@ -2,8 +2,8 @@
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
-use tribunal::event::{ClientFact, ControllerFact, Fact, GroupFact, LeaveReason, ReplicaFact, SettleReason, ShareFact};
-use tribunal::ids::Step;
+use tribunal_core::event::{ClientFact, ControllerFact, Fact, GroupFact, LeaveReason, ReplicaFact, SettleReason, ShareFact};
+use tribunal_core::ids::Step;
 
 use super::StepKind;
 use super::layout_tests::EXHIBITS;
@@ -36,7 +36,7 @@ fn every_exhibit_has_an_introduction_and_an_ending_and_repeats_no_caption() {
 #[test]
 fn seed_with_random_faults_shows_the_offsets_of_its_loss() {
     let scenario =
-        tribunal::Scenario::embedded("storm").expect("it is built in").and_then(|it| it.with_seed(5)).expect("it is valid");
+        tribunal_core::Scenario::embedded("storm").expect("it is built in").and_then(|it| it.with_seed(5)).expect("it is valid");
     let model = read(&scenario.text);
     assert!(model.step_number().1 < 20 && after(&model, [ScreenMessage::Command(Command::AllSteps)]).step_number().1 > 100);
     let ending = text(&after(&model, [ScreenMessage::End]), (80, 24));

@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use ratatui_core::layout::Position;
-use tribunal::ids::Step;
+use tribunal_core::ids::Step;
 
 pub(crate) use draw::{Frame, frame};
 

@@ -11,8 +11,8 @@ use std::time::Duration;
 use crossterm::event::{self, Event, MouseEventKind};
 use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
-use tribunal::scenario::Scenario;
 use tribunal_console::source::record_scenario;
+use tribunal_core::scenario::Scenario;
 
 use super::draw::{DiagramKey, Diagrams};
 use super::{Destination, Focus, Frame, Home, frame};

@@ -310,7 +310,7 @@ pub fn short_time(us: u64) -> String {
 /// Returns `?` in place of any character that is not exactly one column wide.
 fn single_width(glyph: char) -> char {
     if matches!(glyph, ' '..='~')
-        || (unicode_width::UnicodeWidthChar::width(glyph) == Some(1) && tribunal::trace::keys::is_printable(glyph))
+        || (unicode_width::UnicodeWidthChar::width(glyph) == Some(1) && tribunal_core::trace::keys::is_printable(glyph))
     {
         glyph
     } else {

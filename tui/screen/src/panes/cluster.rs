@@ -1,7 +1,7 @@
 //! The former Cluster view, which is now the Flow view arranged by broker. Old links and programs still use this name.
 
-use tribunal::ids::ProcessId;
-use tribunal::trace::View;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::trace::View;
 
 use super::canvas::Pane;
 use crate::flow::diagram::{Arrangement, ObjectId, Selection};

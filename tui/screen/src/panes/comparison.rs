@@ -9,8 +9,8 @@
 //! ```
 
 use ratatui_core::style::Style;
-use tribunal::ids::ProcessId;
 use tribunal_console::text::wrapped;
+use tribunal_core::ids::ProcessId;
 
 use super::canvas::{Pane, short_name, shortened};
 use super::targets::ClickTarget;

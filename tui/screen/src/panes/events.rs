@@ -1,7 +1,7 @@
 //! Lists the events around the cursor, one per line, if the screen is tall enough.
 
-use tribunal::event::Event;
-use tribunal::ids::Step;
+use tribunal_core::event::Event;
+use tribunal_core::ids::Step;
 
 use super::canvas::{Pane, short_name};
 use super::targets::ClickTarget;

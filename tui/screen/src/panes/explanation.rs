@@ -1,9 +1,9 @@
 //! Draws the explanation pane, which appears in every view and shows the event at the cursor, its causes and the next event.
 
-use tribunal::check::loss::advice;
-use tribunal::time::Duration;
-use tribunal::trace::explanation::Link;
 use tribunal_console::text::wrapped;
+use tribunal_core::check::loss::advice;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::explanation::Link;
 
 use super::canvas::Pane;
 use super::targets::ClickTarget;

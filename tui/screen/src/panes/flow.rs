@@ -1,8 +1,8 @@
 //! The Flow view of a recorded run: the stage, and below it the caption of the step or the ending of the walkthrough.
 
 use ratatui_core::style::Style;
-use tribunal::scenario::Layer;
 use tribunal_console::text::wrapped;
+use tribunal_core::scenario::Layer;
 
 use super::canvas::Pane;
 pub use super::diagram::draw;

@@ -2,8 +2,8 @@
 //! text, a question with its choices, or an answer with the steps that support it.
 
 use ratatui_core::style::Style;
-use tribunal::guide::{GuideStep, Question, Reply};
 use tribunal_console::text::wrapped;
+use tribunal_core::guide::{GuideStep, Question, Reply};
 
 use super::canvas::{Pane, shortened, width};
 use crate::screen::guide::QuestionResult;

@@ -2,8 +2,8 @@
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
-use tribunal::trace::find::Kind;
 use tribunal_console::text::wrapped;
+use tribunal_core::trace::find::Kind;
 
 use super::canvas::{Pane, width};
 use super::symbols;

@@ -1,11 +1,11 @@
 //! Draws the inspector, which describes the selected object, or the object that acts at the current step, in full.
 
 use ratatui_core::style::Style;
-use tribunal::event::{Names, QuorumRole, counted};
-use tribunal::ids::{ProcessId, TopicPartition};
-use tribunal::trace::View;
-use tribunal::trace::narration::fault::FaultSentence;
-use tribunal::trace::view::{FencingState, PartitionView, ProcessState, ProcessView, ReplicaView, Role, RoleStatus};
+use tribunal_core::event::{Names, QuorumRole, counted};
+use tribunal_core::ids::{ProcessId, TopicPartition};
+use tribunal_core::trace::View;
+use tribunal_core::trace::narration::fault::FaultSentence;
+use tribunal_core::trace::view::{FencingState, PartitionView, ProcessState, ProcessView, ReplicaView, Role, RoleStatus};
 
 use super::canvas::Pane;
 use crate::flow::diagram::{ClientRecord, Detail, Diagram, ObjectId, Snapshot};
@@ -15,7 +15,7 @@ use crate::screen::theme;
 /// Draws the inspector. `footer` has further paragraphs that concern the whole cluster.
 pub(super) fn draw((run, diagram): (Snapshot<'_>, &Diagram), selected: Option<ObjectId>, footer: &[String], pane: &mut Pane<'_>) {
     let actor = || {
-        let event = tribunal::event::event_at(run.events, *run.current()?.events.first()?)?;
+        let event = tribunal_core::event::event_at(run.events, *run.current()?.events.first()?)?;
         (event.process != ProcessId::World).then_some(ObjectId::Process(event.process))
     };
     let main = diagram.partitions.get(diagram.main).map(|partition| ObjectId::Partition(partition.id));
@@ -102,7 +102,7 @@ fn replica_state(run: Snapshot<'_>, partition: &PartitionView, replica: &Replica
     let names = &run.flow.names;
     let name = broker_name(names, replica.broker);
     let offsets = format!("Its log ends at {}, and its high watermark is {}.", replica.end, replica.high_watermark);
-    let name_of = |leader: Option<tribunal::ids::BrokerId>| {
+    let name_of = |leader: Option<tribunal_core::ids::BrokerId>| {
         leader.map_or_else(|| "no broker".to_owned(), |leader| broker_name(names, leader))
     };
     let actual_leader = name_of(partition.leader_id());
@@ -266,6 +266,6 @@ fn common_notes(process_view: &ProcessView, notes: &mut Vec<String>) {
     }
     if process_view.clock_offset_us != 0 || process_view.clock_drift_ppm != 0 {
         let symbol = if process_view.clock_offset_us < 0 { '−' } else { '+' };
-        notes.push(format!("◷ {symbol}{}", tribunal::time::Duration(process_view.clock_offset_us.unsigned_abs())));
+        notes.push(format!("◷ {symbol}{}", tribunal_core::time::Duration(process_view.clock_offset_us.unsigned_abs())));
     }
 }

@@ -1,8 +1,8 @@
 //! Draws the lists of processes and checks on the right side of a wide screen.
 
-use tribunal::check::Status;
-use tribunal::ids::ProcessId;
-use tribunal::trace::view::{ProcessState, ProcessView};
+use tribunal_core::check::Status;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::trace::view::{ProcessState, ProcessView};
 
 use super::canvas::{Pane, short_time, shorten_distinct};
 use crate::screen::{Model, theme};

@@ -2,9 +2,9 @@
 //! and the graphs or the applications' output.
 
 use ratatui_core::style::{Modifier, Style};
-use tribunal::event::keys::one_line;
-use tribunal::event::{ClientFact, Fact, counted, event_at};
-use tribunal::ids::Step;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{ClientFact, Fact, counted, event_at};
+use tribunal_core::ids::Step;
 
 use super::canvas::{Pane, wrapped};
 use super::targets::ClickTarget;

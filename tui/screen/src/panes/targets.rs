@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use ratatui_core::layout::{Position, Rect};
-use tribunal::ids::{Digest, Offset, Step, TopicPartition};
+use tribunal_core::ids::{Digest, Offset, Step, TopicPartition};
 
 use crate::screen::ScreenMessage;
 

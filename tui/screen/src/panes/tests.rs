@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use tribunal::scenario::Scenario;
+use tribunal_core::scenario::Scenario;
 
 use super::symbols;
 use crate::export::Format;
@@ -48,7 +48,7 @@ send = [
 
 static RUN: LazyLock<Arc<Recording>> = LazyLock::new(|| {
     let scenario = Scenario::read(SCENARIO, "three-transactions").expect("a valid scenario");
-    let trace = tribunal::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
+    let trace = tribunal_core::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
     Arc::new(Recording::new(trace, &[], Vec::new()))
 });
 
@@ -80,7 +80,7 @@ fn inspector_shows_active_link_faults() {
             { at = "3s", forget-connections = ["b1", "b2"], idle-timeout = "1s", heal = "never" },
         ]"#;
     let scenario = Scenario::read(faults, "links").expect("a valid scenario");
-    let trace = tribunal::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
+    let trace = tribunal_core::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
     let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, None)));
     model.shows = ViewKind::Cluster;
     model.with_internals = true;

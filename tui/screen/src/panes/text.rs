@@ -1,6 +1,6 @@
 //! The list of steps on its own, for a terminal that is too small to show it next to the diagram. `--view story` selects it.
 
-use tribunal::ids::{ProcessId, Step};
+use tribunal_core::ids::{ProcessId, Step};
 
 use super::canvas::Pane;
 use super::view::{ScreenView, ViewText};
@@ -33,7 +33,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
 /// Returns the symbol and text of an event, prefixed with the name of its process.
 pub(super) fn event_text(recording: &Recording, step: Step) -> (char, String) {
     let Some(event) = recording.trace.event(step) else { return (' ', String::new()) };
-    let text = tribunal::trace::narration::fault::event_text(event, &recording.names, recording.events());
+    let text = tribunal_core::trace::narration::fault::event_text(event, &recording.names, recording.events());
     let process = recording.names.process(event.process);
     let label = if event.process == ProcessId::World { text.words } else { format!("{process} {}", text.words) };
     (text.mark.as_char(), label)

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::time::Instant;
-use tribunal::trial::point_of_no_return::PointOfNoReturn;
+use tribunal_core::time::Instant;
+use tribunal_core::trial::point_of_no_return::PointOfNoReturn;
 
 use super::canvas::{Pane, width};
 use super::title;

@@ -1,9 +1,9 @@
 //! Draws the title bar, which shows the view tabs and the command that reproduces the frame. On a narrow screen, the command moves
 //! to the timeline's heading. A long command is shown in its own rows.
 
-use tribunal::Scenario;
-use tribunal::config::{BrokerConfig, ConsumerConfig, ProducerConfig, Profile, Variants};
 use tribunal_console::text::wrapped;
+use tribunal_core::Scenario;
+use tribunal_core::config::{BrokerConfig, ConsumerConfig, ProducerConfig, Profile, Variants};
 
 use super::canvas::{Pane, shortened, width};
 use super::targets::ClickTarget;

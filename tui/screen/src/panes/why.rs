@@ -1,14 +1,14 @@
 //! Draws the pane that the `w` key opens: the rule behind the current step, followed by its incident or its causes.
 
 use ratatui_core::style::Style;
-use tribunal::event::keys::one_line;
-use tribunal::event::{Event, counted};
-use tribunal::ids::{ProcessId, Step};
-use tribunal::time::Instant;
-use tribunal::trace::cause::causal_chain;
-use tribunal::trace::narration::fault::event_text;
-use tribunal::trial::diagnosis::Incident;
 use tribunal_console::text::wrapped;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{Event, counted};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::time::Instant;
+use tribunal_core::trace::cause::causal_chain;
+use tribunal_core::trace::narration::fault::event_text;
+use tribunal_core::trial::diagnosis::Incident;
 
 use super::canvas::{Pane, width};
 use super::guide::{ROWS_ABOVE, grow_explanation};

@@ -4,10 +4,10 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use tribunal::event::counted;
-use tribunal::trial::point_of_no_return::point_of_no_return_until;
-use tribunal::trial::shrink::{Goal, shrink};
 use tribunal_console::files::quoted;
+use tribunal_core::event::counted;
+use tribunal_core::trial::point_of_no_return::point_of_no_return_until;
+use tribunal_core::trial::shrink::{Goal, shrink};
 
 use super::Model;
 use super::model::ScreenEffect;
@@ -83,7 +83,7 @@ impl Model {
         let original = std::mem::replace(&mut self.recording, Arc::new(recording.with_command(command)));
         let cursor = self.cursor();
         self.before_shrink.get_or_insert((original, cursor));
-        self.reset_after_swap(tribunal::Step(0));
+        self.reset_after_swap(tribunal_core::Step(0));
         self.move_to_initial_step();
         format!("shrunk from {before} to {} events (S to save, u to undo)", size.events)
     }
@@ -127,7 +127,7 @@ impl Model {
 
 #[cfg(test)]
 mod tests {
-    use tribunal::Scenario;
+    use tribunal_core::Scenario;
 
     use super::*;
     use crate::screen::theme::Appearance;

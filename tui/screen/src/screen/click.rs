@@ -2,7 +2,7 @@
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Position, Rect};
-use tribunal::trace::record_history;
+use tribunal_core::trace::record_history;
 
 use super::model::{Focus, ScreenOverlay};
 use super::{Model, ScreenMessage, ViewKind, update};
@@ -86,7 +86,7 @@ mod tests {
     }
 
     /// Returns the step of the last event with the given name.
-    fn last(model: &Model, fact: &str) -> tribunal::Step {
+    fn last(model: &Model, fact: &str) -> tribunal_core::Step {
         let events = &model.recording.trace.events;
         events.iter().rev().find(|event| event.fact.name() == fact).expect("the run has one").step
     }

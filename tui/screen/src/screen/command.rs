@@ -1,6 +1,6 @@
 //! The commands that act on the objects of the Flow view or on its walkthrough, and their effect on a recorded run.
 
-use tribunal::trial::what_if::{Argument, Change};
+use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::model::{Exit, ScreenEffect};
 use super::{Model, ViewKind};

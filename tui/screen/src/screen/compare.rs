@@ -4,11 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::event::{Event, Fact, ReplicaFact, WorldFact};
-use tribunal::ids::Step;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::fold::Part;
-use tribunal::trace::narration::label;
+use tribunal_core::event::{Event, Fact, ReplicaFact, WorldFact};
+use tribunal_core::ids::Step;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::fold::Part;
+use tribunal_core::trace::narration::label;
 
 use super::{Model, Recording};
 

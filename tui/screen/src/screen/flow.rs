@@ -2,9 +2,9 @@
 
 use std::sync::{Arc, OnceLock};
 
-use tribunal::ids::{Offset, Step};
-use tribunal::time::Duration;
-use tribunal::trial::diagnosis::{Diagnosis, Incident};
+use tribunal_core::ids::{Offset, Step};
+use tribunal_core::time::Duration;
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 
 use super::model::Zoom;
 use super::update::step_duration;

@@ -1,9 +1,9 @@
 //! Follows one record through a run. This module tracks the steps in the record's history and determines which record the cursor
 //! refers to.
 
-use tribunal::event::{ClientFact, Event, Fact, LogFact, ReplicaFact};
-use tribunal::ids::{Offset, Step, TopicPartition};
-use tribunal::trace::record_history::{self, HistoryEntry, RecordId};
+use tribunal_core::event::{ClientFact, Event, Fact, LogFact, ReplicaFact};
+use tribunal_core::ids::{Offset, Step, TopicPartition};
+use tribunal_core::trace::record_history::{self, HistoryEntry, RecordId};
 
 use super::Model;
 use crate::panes::logs;

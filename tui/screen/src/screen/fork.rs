@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use tribunal::check::loss::without_setting;
-use tribunal::event::Event;
-use tribunal::ids::Step;
-use tribunal::scenario::Scenario;
-use tribunal::sim::host::RunSummary;
-use tribunal::time::Instant;
-use tribunal::trace::diff::first_difference;
-use tribunal::trial::what_if::{Argument, Change};
 use tribunal_console::files::quoted;
+use tribunal_core::check::loss::without_setting;
+use tribunal_core::event::Event;
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::sim::host::RunSummary;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::diff::first_difference;
+use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::compare::RunComparison;
 use super::guide::GuideState;
@@ -150,7 +150,7 @@ impl Model {
 
     /// Resets the views and the followed record, which belong to the previous recording.
     pub(super) fn reset_after_swap(&mut self, step: Step) {
-        (self.view, self.before) = (tribunal::trace::View::new(), tribunal::trace::View::new());
+        (self.view, self.before) = (tribunal_core::trace::View::new(), tribunal_core::trace::View::new());
         (self.followed, self.is_playing, self.doom) = (None, false, None);
         self.chosen = self.chosen.filter(|index| *index < self.recording.partitions.len());
         self.unfolded.clear();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tribunal::trial::what_if::{Argument, Change};
+use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::navigation_tests::{lost_ack, press, text};
 use super::record::{self, TooLong};
@@ -63,8 +63,8 @@ fn displayed_command_has_only_last_value_of_setting_changed_twice() {
 
 #[test]
 fn fixes_suggested_for_slow_poll_exclude_session_timeout() {
-    let (name, text) = tribunal::scenario::embedded("09-slow-poll").expect("the lesson is built in");
-    let scenario = tribunal::Scenario::read(text, name).expect("the lesson is valid");
+    let (name, text) = tribunal_core::scenario::embedded("09-slow-poll").expect("the lesson is built in");
+    let scenario = tribunal_core::Scenario::read(text, name).expect("the lesson is valid");
     let (recording, _) = record::record(scenario.clone(), scenario.seed, u64::MAX).expect("the run is short");
     let fixes: Vec<String> = recording.remedies.all.iter().map(|fix| fix.settings.join(" ")).collect();
     let expected = ["max.poll.interval.ms=5000", "max.poll.records=5", "processing.hands-over=true"];

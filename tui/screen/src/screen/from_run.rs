@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use tribunal::check::loss::{Explanation, Suggestion};
-use tribunal::check::{CheckResult, Status};
-use tribunal::event::Event;
-use tribunal::guide::Guide;
-use tribunal::ids::Step;
-use tribunal::scenario::Expectation;
-use tribunal::scenario::Scenario;
-use tribunal::trace::Trace;
 use tribunal_console::lab_trace;
+use tribunal_core::check::loss::{Explanation, Suggestion};
+use tribunal_core::check::{CheckResult, Status};
+use tribunal_core::event::Event;
+use tribunal_core::guide::Guide;
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::Expectation;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::Trace;
 
 use super::recording::{CheckFinding, ExpectedPartition, Recording};
 use super::result::{Evaluation, Fixes, RunResult};

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::guide::{GuideStep, Question, Reply};
-use tribunal::ids::Step;
+use tribunal_core::guide::{GuideStep, Question, Reply};
+use tribunal_core::ids::Step;
 
 use super::message::ScreenMessage;
 use super::model::{Model, ScreenOverlay};

@@ -1,8 +1,8 @@
 //! The lines of the Story view, which lists all key events in order. Each stretch of setup or routine events is collapsed into one
 //! line until the user expands it.
 
-use tribunal::ids::Step;
-use tribunal::trace::fold::{CollapsedEvents, Part};
+use tribunal_core::ids::Step;
+use tribunal_core::trace::fold::{CollapsedEvents, Part};
 
 use super::{Model, Recording};
 

@@ -1,6 +1,6 @@
 //! The messages that update the model of the terminal UI. Messages come from key presses, the clock and tests.
 
-use tribunal::time::Duration;
+use tribunal_core::time::Duration;
 
 use super::model::ViewKind;
 

@@ -7,17 +7,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tribunal::event::{ClientFact, Event, Fact, LogFact};
-use tribunal::ids::{Offset, Step};
-use tribunal::scenario::Layer;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::View;
-use tribunal::trace::explanation::{EventExplanation, explain};
-use tribunal::trace::find::Kind;
-use tribunal::trace::fold;
-use tribunal::trace::view::{GroupView, PartitionView};
-use tribunal::trial::point_of_no_return::PointOfNoReturn;
 use tribunal_console::position::{RunPosition, read_position};
+use tribunal_core::event::{ClientFact, Event, Fact, LogFact};
+use tribunal_core::ids::{Offset, Step};
+use tribunal_core::scenario::Layer;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::View;
+use tribunal_core::trace::explanation::{EventExplanation, explain};
+use tribunal_core::trace::find::Kind;
+use tribunal_core::trace::fold;
+use tribunal_core::trace::view::{GroupView, PartitionView};
+use tribunal_core::trial::point_of_no_return::PointOfNoReturn;
 
 use super::follow::FollowedRecord;
 use super::fork::Fork;

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use proptest::prelude::*;
 use ratatui_core::layout::Rect;
-use tribunal::Scenario;
+use tribunal_core::Scenario;
 
 use super::keys::{self, PressedKey};
 use super::model::{ScreenEffect, ScreenOverlay};
@@ -151,7 +151,7 @@ fn saved_fork_replays_same_run() {
     let Some(ScreenEffect::Save { name, text }) = model.effect.take() else { panic!("{:?}", model.notice) };
     assert_eq!(name, "lost-ack-fork");
     let saved = Scenario::read(&text, "lost-ack-fork.toml").expect("a good scenario");
-    assert_eq!(tribunal::run(&saved, saved.seed).hash, model.recording.trace.hash);
+    assert_eq!(tribunal_core::run(&saved, saved.seed).hash, model.recording.trace.hash);
     // Check that the selected message is the one that was lost.
     let fork = model.fork.as_ref().expect("a fork");
     let events = model.recording.events();
@@ -180,7 +180,7 @@ fn suggests_loss_preventing_setting_first() {
     update(&mut model, ScreenMessage::Save);
     let Some(ScreenEffect::Save { text: saved, .. }) = model.effect.take() else { panic!("{:?}", model.notice) };
     let saved = Scenario::read(&saved, "lost-ack-fork.toml").expect("a good scenario");
-    let outcome = tribunal::run(&saved, saved.seed);
+    let outcome = tribunal_core::run(&saved, saved.seed);
     assert_eq!(outcome.events().get(1..), model.recording.events().get(1..));
 }
 
@@ -304,7 +304,7 @@ fn draws_network_partition_at_fault_step() {
     go_to(&mut model, "1.18s");
     let fault_step = model.recording.beats.iter().copied().find(|key_event| {
         let event = model.recording.trace.event(*key_event);
-        event.is_some_and(|event| matches!(event.fact, tribunal::Fact::Fault(tribunal::FaultFact::FaultStruck { .. })))
+        event.is_some_and(|event| matches!(event.fact, tribunal_core::Fact::Fault(tribunal_core::FaultFact::FaultStruck { .. })))
     });
     model.move_to(fault_step.expect("the story has a cut"));
     let rendered = text(&model);
@@ -330,7 +330,7 @@ proptest! {
         inputs in proptest::collection::vec((proptest::sample::select(KEYS.to_vec()), 60_u16..=210, 16_u16..=62), 1..60),
     ) {
         let mut model = Model::new(Arc::clone(&RUN));
-        model.move_to(tribunal::Step(start));
+        model.move_to(tribunal_core::Step(start));
         press(&mut model, &[ScreenMessage::TryFault, ScreenMessage::Accept]);
         for (key, width, height) in inputs {
             if let Some(message) = keys::message(PressedKey::Char(key), &model.overlay) {

@@ -1,9 +1,9 @@
 //! Handles the messages for overlays, which are the help, the menus and the prompts.
 
-use tribunal::trace::find::Kind;
-use tribunal::trace::record_history::RecordError;
+use tribunal_core::trace::find::Kind;
+use tribunal_core::trace::record_history::RecordError;
 
-use tribunal::trial::what_if::{Argument, Change};
+use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::message::ScreenMessage;
 use super::model::{Model, ScreenOverlay, SettingPrompt};

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::event::{ClientFact, Event, Fact, ReplicaFact};
-use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::fold;
+use tribunal_core::event::{ClientFact, Event, Fact, ReplicaFact};
+use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::fold;
 
 use super::recording::CheckFinding;
 
@@ -99,7 +99,7 @@ pub use self::problems as troubles;
 
 #[cfg(test)]
 mod tests {
-    use tribunal::Scenario;
+    use tribunal_core::Scenario;
 
     use super::*;
 

@@ -1,9 +1,9 @@
 //! Runs a scenario and records its events, as long as they fit in memory.
 
-use tribunal::Scenario;
-use tribunal::event::Event;
-use tribunal::sim::host::{RunOptions, RunSummary, Session};
-use tribunal::trace::Recorder;
+use tribunal_core::Scenario;
+use tribunal_core::event::Event;
+use tribunal_core::sim::host::{RunOptions, RunSummary, Session};
+use tribunal_core::trace::Recorder;
 
 use super::Recording;
 

@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal::check::Status;
-use tribunal::event::{
+use tribunal_core::check::Status;
+use tribunal_core::event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, TransactionFact, TransactionalId, WorldFact,
 };
-use tribunal::guide::Guide;
-use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
-use tribunal::trace::cursor::Cursor;
-use tribunal::trace::dashboard::Dashboard;
-use tribunal::trace::explanation::{EventExplanation, explain};
-use tribunal::trace::find::{self, Kind};
-use tribunal::trace::fold::{self, Part};
-use tribunal::trace::view::GroupView;
-use tribunal::trace::{Names, Trace, View};
+use tribunal_core::guide::Guide;
+use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::cursor::Cursor;
+use tribunal_core::trace::dashboard::Dashboard;
+use tribunal_core::trace::explanation::{EventExplanation, explain};
+use tribunal_core::trace::find::{self, Kind};
+use tribunal_core::trace::fold::{self, Part};
+use tribunal_core::trace::view::GroupView;
+use tribunal_core::trace::{Names, Trace, View};
 
 use super::flow::FlowCache;
 use super::problems::problems;
@@ -297,7 +297,7 @@ impl RecordedPartition {
 /// Implements [`Recording::skip_link_changes`].
 pub(crate) fn skip_link_changes(events: &[Event], step: Step) -> Step {
     let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));
-    tribunal::event::split_at_step(events, step).1.iter().skip(1).take_while(is_link).last().map_or(step, |link| link.step)
+    tribunal_core::event::split_at_step(events, step).1.iter().skip(1).take_while(is_link).last().map_or(step, |link| link.step)
 }
 
 fn partitions(trace: &Trace, names: &Names, expected: &[ExpectedPartition]) -> Vec<RecordedPartition> {

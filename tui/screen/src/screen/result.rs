@@ -1,11 +1,11 @@
 //! The outcome of a run: lost records, duplicates, reprocessed records and the longest wait.
 
-use tribunal::check::loss::Suggestion;
-use tribunal::check::{CheckResult, Checks, ClientSummary};
-use tribunal::event::counted;
-use tribunal::ids::Step;
-use tribunal::time::Duration;
-use tribunal::trial::Outcome;
+use tribunal_core::check::loss::Suggestion;
+use tribunal_core::check::{CheckResult, Checks, ClientSummary};
+use tribunal_core::event::counted;
+use tribunal_core::ids::Step;
+use tribunal_core::time::Duration;
+use tribunal_core::trial::Outcome;
 
 use super::Recording;
 use crate::panes::canvas::short_time;

@@ -1,8 +1,8 @@
 //! Text search over events and records. If the search text is a record key, the search matches that record. For example, `E` finds
 //! the steps of the record with key `E` instead of every word that contains that letter.
 
-use tribunal::event::{ClientFact, Event, Fact, SentRecord};
-use tribunal::ids::Step;
+use tribunal_core::event::{ClientFact, Event, Fact, SentRecord};
+use tribunal_core::ids::Step;
 
 use super::{Model, Recording};
 

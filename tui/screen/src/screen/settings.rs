@@ -1,9 +1,9 @@
 //! Looks up the settings of a run and suggests changes that are relevant to the current step.
 
-use tribunal::Scenario;
-use tribunal::config::{Owner, Variants};
-use tribunal::event::{ClientFact, ControllerFact, Fact, LogFact, ReplicaFact, WorldFact};
-use tribunal::trial::what_if::{Argument, Change};
+use tribunal_core::Scenario;
+use tribunal_core::config::{Owner, Variants};
+use tribunal_core::event::{ClientFact, ControllerFact, Fact, LogFact, ReplicaFact, WorldFact};
+use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::Model;
 use super::recording::MarkKind;

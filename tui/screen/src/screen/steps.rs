@@ -2,7 +2,7 @@
 //! setup and routine events that `tribunal run` collapses into one line. `⇧→` still stops at every event, and `a` expands the
 //! collapsed lines.
 
-use tribunal::ids::Step;
+use tribunal_core::ids::Step;
 
 use super::Model;
 use super::lines::NarrativeLine;

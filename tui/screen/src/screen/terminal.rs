@@ -19,7 +19,7 @@ use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Position, Rect};
 use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
-use tribunal::time::Duration;
+use tribunal_core::time::Duration;
 
 use super::keys::{KeyCode, PressedKey};
 use super::model::{Exit, ScreenEffect};

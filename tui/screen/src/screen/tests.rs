@@ -6,10 +6,10 @@ use std::sync::{Arc, LazyLock};
 
 use proptest::prelude::*;
 use ratatui_core::layout::Rect;
-use tribunal::event::{ClientFact, Event, Fact, LogFact, ReplicaFact, WorldFact};
-use tribunal::ids::{BrokerId, Offset, Step};
-use tribunal::time::Duration;
-use tribunal::trace::{Recorder, Trace};
+use tribunal_core::event::{ClientFact, Event, Fact, LogFact, ReplicaFact, WorldFact};
+use tribunal_core::ids::{BrokerId, Offset, Step};
+use tribunal_core::time::Duration;
+use tribunal_core::trace::{Recorder, Trace};
 use tribunal_tests::traces::{self, ORDERS};
 
 use super::keys::{KeyCode, PressedKey};
@@ -27,14 +27,14 @@ fn recording() -> Arc<Recording> {
     let findings = vec![
         CheckFinding {
             name: "any-ack-durable".to_owned(),
-            status: Some(tribunal::check::Status::Violated),
+            status: Some(tribunal_core::check::Status::Violated),
             step: Some(lost.step),
             place: None,
             detail: "offset 4 (E)".to_owned(),
         },
         CheckFinding {
             name: "log-matching".to_owned(),
-            status: Some(tribunal::check::Status::Ok),
+            status: Some(tribunal_core::check::Status::Ok),
             step: None,
             place: None,
             detail: String::new(),
@@ -44,8 +44,8 @@ fn recording() -> Arc<Recording> {
 }
 
 /// Runs a scenario with its own seed.
-pub(crate) fn record(scenario: tribunal::Scenario) -> Recording {
-    Recording::from_run(tribunal::run(&scenario, scenario.seed).trace.expect("the trace is kept"), scenario, None)
+pub(crate) fn record(scenario: tribunal_core::Scenario) -> Recording {
+    Recording::from_run(tribunal_core::run(&scenario, scenario.seed).trace.expect("the trace is kept"), scenario, None)
 }
 
 /// Returns an empty trace.
@@ -329,7 +329,7 @@ fn early_violations() -> Model {
         };
         CheckFinding {
             name: "log-matching".to_owned(),
-            status: Some(tribunal::check::Status::Violated),
+            status: Some(tribunal_core::check::Status::Violated),
             step: Some(traces::first(&trace.events, is_written).trail.cause),
             place: Some((ORDERS, Offset(offset))),
             detail: "b1 and b2 differ at offset 7".to_owned(),

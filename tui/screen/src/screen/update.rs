@@ -1,8 +1,8 @@
 //! Applies messages to the model.
 
-use tribunal::ids::Step;
-use tribunal::time::Duration;
-use tribunal::trace::find::{self, Kind};
+use tribunal_core::ids::Step;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::find::{self, Kind};
 
 use super::ViewKind;
 use super::message::ScreenMessage;
@@ -127,7 +127,7 @@ fn undo(model: &mut Model) {
     model.notice = Some(if is_undone { "the last change was undone" } else { "there is nothing to undo" }.to_owned());
 }
 
-fn is_kind(kind: Kind) -> impl Fn(&tribunal::event::Event) -> bool {
+fn is_kind(kind: Kind) -> impl Fn(&tribunal_core::event::Event) -> bool {
     move |event| kind.matches(event)
 }
 

@@ -1,8 +1,8 @@
 //! Selects the incident that a run is about, and provides the list of its steps and its ending.
 
-use tribunal::check::loss::advice;
-use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind};
 use tribunal_console::incidents::for_check;
+use tribunal_core::check::loss::advice;
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind};
 
 use super::{Model, Recording};
 use crate::flow::{FlowStep, Walkthrough};

@@ -1,7 +1,7 @@
 //! The what-if menu, which the `f` key opens. The menu offers two kinds of changes: settings that apply to the whole run, and
 //! faults to inject after the cursor.
 
-use tribunal::trial::what_if::{self, Change, Target};
+use tribunal_core::trial::what_if::{self, Change, Target};
 
 use super::Model;
 
@@ -77,7 +77,7 @@ impl Model {
         let leader = self
             .selected_partition()
             .and_then(|recorded| self.view.partition(recorded.id?)?.leader_id())
-            .map(tribunal::ProcessId::Broker);
+            .map(tribunal_core::ProcessId::Broker);
         if let Some(target) = selected.or(leader).map(Target::Process)
             && !targets.contains(&target)
         {

@@ -1,6 +1,6 @@
 //! Formats a metadata record as its `Debug` output without type names, so a new record type needs no code here.
 
-use tribunal::ids::BrokerSet;
+use tribunal_core::ids::BrokerSet;
 
 /// Removes the names of single-value wrapper types from `Debug` output.
 pub(super) fn strip_type_names(debug: &str) -> String {

@@ -8,18 +8,18 @@ mod transaction;
 
 use std::fmt::Display;
 
-use tribunal::context::DiskView;
-use tribunal::controller::records::MetadataRecord;
-use tribunal::coordinator::records::GroupRecord;
-use tribunal::coordinator::transaction::records as transaction_records;
-use tribunal::error::StorageError;
-use tribunal::files::FileName;
-use tribunal::ids::{ProcessId, TopicPartition};
-use tribunal::log::dump::{self, BatchDump, Checkpoint, DirectoryDump, FileDump, LogDump, SegmentDump};
-use tribunal::record::control::ControlRecord;
-use tribunal::record::{Compression, Record};
-use tribunal::trace::keys::{escaped, one_line};
-use tribunal::trace::{KeyEncoding, Names};
+use tribunal_core::context::DiskView;
+use tribunal_core::controller::records::MetadataRecord;
+use tribunal_core::coordinator::records::GroupRecord;
+use tribunal_core::coordinator::transaction::records as transaction_records;
+use tribunal_core::error::StorageError;
+use tribunal_core::files::FileName;
+use tribunal_core::ids::{ProcessId, TopicPartition};
+use tribunal_core::log::dump::{self, BatchDump, Checkpoint, DirectoryDump, FileDump, LogDump, SegmentDump};
+use tribunal_core::record::control::ControlRecord;
+use tribunal_core::record::{Compression, Record};
+use tribunal_core::trace::keys::{escaped, one_line};
+use tribunal_core::trace::{KeyEncoding, Names};
 
 use debug_format::strip_type_names;
 

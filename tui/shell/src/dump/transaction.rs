@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tribunal::coordinator::transaction::state::Transaction;
-use tribunal::event::{TransactionState, TransactionalId};
-use tribunal::trace::Names;
+use tribunal_core::coordinator::transaction::state::Transaction;
+use tribunal_core::event::{TransactionState, TransactionalId};
+use tribunal_core::trace::Names;
 
 pub(super) fn key(id: &TransactionalId) -> String {
     format!("{{\"type\":\"0\",\"data\":{{\"transactionalId\":{}}}}}", Value::from(id.as_str()))

@@ -7,9 +7,9 @@ pub mod thread;
 
 use std::path::{Path, PathBuf};
 
-use tribunal::scenario::Scenario;
 use tribunal_console::problem::Problem;
 use tribunal_console::source;
+use tribunal_core::scenario::Scenario;
 use tribunal_serve::Advertised;
 
 /// The default difference between the port numbers of the first cluster and the second cluster. The gap is larger than the maximum

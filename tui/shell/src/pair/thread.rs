@@ -8,10 +8,10 @@ use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
-use tribunal::event::FaultIndex;
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
 use tribunal_console::problem::Problem;
+use tribunal_core::event::FaultIndex;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
 use tribunal_serve::{Host, OpenCluster, RemoteCluster, WakeHandle};
 
 use crate::served::session::ServedSession;

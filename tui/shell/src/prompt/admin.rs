@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::error::ErrorCode;
-use tribunal::event::TransactionFacts;
-use tribunal::event::keys::one_line;
-use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerIdentity, TopicId};
-use tribunal::live::{AdminResult, Live};
-use tribunal::protocol::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::TransactionFacts;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerIdentity, TopicId};
+use tribunal_core::live::{AdminResult, Live};
+use tribunal_core::protocol::{
     DescribedConfig, DescribedGroup, DescribedProducer, FetchedOffset, MetadataTopic, NamedPartition, Response,
 };
-use tribunal::time::Timestamp;
+use tribunal_core::time::Timestamp;
 
 use super::configs::ConfigEntity;
 use super::error::CommandError;

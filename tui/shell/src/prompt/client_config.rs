@@ -3,8 +3,8 @@
 
 use std::fs::File;
 
-use tribunal::config::{ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile};
-use tribunal::encoding::read_text;
+use tribunal_core::config::{ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile};
+use tribunal_core::encoding::read_text;
 
 use super::error::CommandError;
 use super::options::Options;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::ProcessId;
-use tribunal::live::Live;
-use tribunal::scenario::Scenario;
 use tribunal_console::files::CommandPaths;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::Scenario;
 
 use super::delays::IsrByPartition;
 use super::error::CommandError;

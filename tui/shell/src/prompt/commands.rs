@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use tribunal::config::nearest;
+use tribunal_core::config::nearest;
 
 use super::client_config::properties_file;
 use super::cluster::PromptCluster;

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use tribunal::config::known::storable;
-use tribunal::config::{BrokerConfig, ConfigError, Lookup, Owner, Profile, TopicConfig};
-use tribunal::error::ErrorCode;
-use tribunal::ids::ProcessId;
-use tribunal::live::Live;
-use tribunal::protocol::{ConfigSource, DescribedConfig};
+use tribunal_core::config::known::storable;
+use tribunal_core::config::{BrokerConfig, ConfigError, Lookup, Owner, Profile, TopicConfig};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::Live;
+use tribunal_core::protocol::{ConfigSource, DescribedConfig};
 
 use super::admin;
 use super::commands::{LineAction, note_unused, tool_action, usage_error};

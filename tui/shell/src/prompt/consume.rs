@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::Owner;
-use tribunal::error::ErrorCode;
-use tribunal::event::counted;
-use tribunal::event::{ClientFact, Event, Fact, ReadRecord};
-use tribunal::ids::{Offset, PartitionIndex, ProcessId, TopicPartition};
-use tribunal::live::{ConsumerOptions, Live};
-use tribunal::time::Duration;
+use tribunal_core::config::Owner;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::counted;
+use tribunal_core::event::{ClientFact, Event, Fact, ReadRecord};
+use tribunal_core::ids::{Offset, PartitionIndex, ProcessId, TopicPartition};
+use tribunal_core::live::{ConsumerOptions, Live};
+use tribunal_core::time::Duration;
 
 use super::admin::{self, TopicBounds};
 use super::client_config::{ClientConfig, reject_both};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, LeaveReason, ReplicaFact};
-use tribunal::ids::{BrokerSet, ProcessId, TopicPartition};
-use tribunal::live::Live;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, LeaveReason, ReplicaFact};
+use tribunal_core::ids::{BrokerSet, ProcessId, TopicPartition};
+use tribunal_core::live::Live;
+use tribunal_core::time::{Duration, Instant};
 
 /// The minimum duration of a command for which the shell explains the delay.
 const SLOW_COMMAND: Duration = Duration::from_secs(3);

@@ -9,10 +9,10 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::files::FileName;
-use tribunal::ids::{Offset, ProcessId, TopicPartition};
-use tribunal::live::Live;
-use tribunal::log::dump::{BatchDump, dump_log};
+use tribunal_core::files::FileName;
+use tribunal_core::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_core::live::Live;
+use tribunal_core::log::dump::{BatchDump, dump_log};
 
 use super::admin;
 use super::commands::LineAction;

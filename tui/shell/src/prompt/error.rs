@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use tribunal::error::ErrorCode;
-use tribunal::scenario::ScenarioError;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::scenario::ScenarioError;
 
 /// A command's error, together with any output that the command produced before it failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl CommandError {
 
     /// Creates an error from an error response. `subject` is the topic, partition, group or broker that the request referred to.
     pub(super) fn from_code(code: ErrorCode, subject: &str) -> Self {
-        let subject = tribunal::event::keys::one_line(subject);
+        let subject = tribunal_core::event::keys::one_line(subject);
         let message = match code {
             ErrorCode::UnknownTopicOrPartition => format!("the topic or partition {subject} does not exist"),
             ErrorCode::TopicAlreadyExists => format!("{subject} already exists"),

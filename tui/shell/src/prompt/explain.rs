@@ -1,6 +1,6 @@
 //! `explain`: prints the diagnosis of the session so far.
 
-use tribunal::trial::diagnosis::{Diagnosis, Experiments};
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments};
 
 use super::cluster::PromptCluster;
 use super::error::CommandError;

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use tribunal::error::ErrorCode;
-use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::live::{InjectionResult, Live};
-use tribunal::scenario::fault_kinds::{Ending, FaultKind};
-use tribunal::scenario::{Document, Literal, ResponseFault};
-use tribunal::time::Duration;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::live::{InjectionResult, Live};
+use tribunal_core::scenario::fault_kinds::{Ending, FaultKind};
+use tribunal_core::scenario::{Document, Literal, ResponseFault};
+use tribunal_core::time::Duration;
 
 use super::cluster::PromptCluster;
 use super::commands::{LineAction, usage_error};

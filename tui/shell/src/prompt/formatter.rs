@@ -1,11 +1,11 @@
 //! Formats consumed records, either in the shell's own format or like one of the formatters of Kafka's console consumer.
 
-use tribunal::coordinator::records::GroupRecord;
-use tribunal::event::ReadRecord;
-use tribunal::ids::TopicPartition;
-use tribunal::live::Live;
-use tribunal::protocol::NamedPartition;
-use tribunal::record::Record;
+use tribunal_core::coordinator::records::GroupRecord;
+use tribunal_core::event::ReadRecord;
+use tribunal_core::ids::TopicPartition;
+use tribunal_core::live::Live;
+use tribunal_core::protocol::NamedPartition;
+use tribunal_core::record::Record;
 
 use super::admin;
 use super::client_config::{Properties, properties_file};
@@ -144,7 +144,7 @@ pub(super) struct RecordSource<'t> {
 }
 
 /// Formats a record as a line with its partition, offset, key and value.
-pub(super) fn with_location(live: &Live, topic: &str, partition: TopicPartition, offset: tribunal::ids::Offset) -> String {
+pub(super) fn with_location(live: &Live, topic: &str, partition: TopicPartition, offset: tribunal_core::ids::Offset) -> String {
     let text = |bytes: &[u8]| printable(&String::from_utf8_lossy(bytes));
     let content = live.fetched(partition, offset).map(|record| {
         let key = record.key.as_deref().map(|key| format!("{}: ", text(key))).unwrap_or_default();

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::UNIX_EPOCH;
 
 use toml::value::{Datetime, Offset as ZoneOffset, Time};
-use tribunal::config::iso_duration;
-use tribunal::error::ErrorCode;
-use tribunal::ids::{Offset, PartitionIndex};
-use tribunal::live::Live;
-use tribunal::time::{Duration, Timestamp};
+use tribunal_core::config::iso_duration;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::ids::{Offset, PartitionIndex};
+use tribunal_core::live::Live;
+use tribunal_core::time::{Duration, Timestamp};
 
 use super::admin;
 use super::commands::{LineAction, usage_error};

@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::error::ErrorCode;
-use tribunal::event::keys::one_line;
-use tribunal::event::{GroupKind, GroupState, MemberId};
-use tribunal::ids::{Offset, PartitionIndex};
-use tribunal::live::Live;
-use tribunal::protocol::{DescribedGroup, DescribedMember, NamedPartition, Response};
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{GroupKind, GroupState, MemberId};
+use tribunal_core::ids::{Offset, PartitionIndex};
+use tribunal_core::live::Live;
+use tribunal_core::protocol::{DescribedGroup, DescribedMember, NamedPartition, Response};
 
 use super::admin::{self, TopicBounds};
 use super::commands::{LineAction, note_unused, reject_misplaced, tool_action, usage_error};

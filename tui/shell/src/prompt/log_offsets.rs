@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use tribunal::error::ErrorCode;
-use tribunal::event::is_internal;
-use tribunal::ids::{Offset, PartitionIndex};
-use tribunal::live::Live;
-use tribunal::protocol::{MetadataTopic, Response};
-use tribunal::time::Timestamp;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::is_internal;
+use tribunal_core::ids::{Offset, PartitionIndex};
+use tribunal_core::live::Live;
+use tribunal_core::protocol::{MetadataTopic, Response};
+use tribunal_core::time::Timestamp;
 
 use super::admin;
 use super::commands::LineAction;
@@ -200,7 +200,7 @@ const DELETIONS_BYTES_MAX: u64 = 16 << 20;
 /// means the end of the log.
 fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
     let name = file.display();
-    let text = std::fs::File::open(file).and_then(|file| tribunal::encoding::read_text(file, DELETIONS_BYTES_MAX));
+    let text = std::fs::File::open(file).and_then(|file| tribunal_core::encoding::read_text(file, DELETIONS_BYTES_MAX));
     let text = text.map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
     let json: Value =
         serde_json::from_str(&text).map_err(|error| CommandError::invalid(format!("{name} is not valid JSON: {error}")))?;

@@ -6,11 +6,11 @@
 
 use std::fmt::{self, Write as _};
 
-use tribunal::error::ErrorCode;
-use tribunal::event::{ClientFact, Event, Fact, ShareFact};
-use tribunal::ids::ProcessId;
-use tribunal::live::ShareConsumerOptions;
-use tribunal::time::Duration;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{ClientFact, Event, Fact, ShareFact};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::ShareConsumerOptions;
+use tribunal_core::time::Duration;
 
 use super::admin;
 use super::cluster::PromptCluster;

@@ -1,6 +1,6 @@
 //! Declares the options that a command accepts, and parses the options on a command line.
 
-use tribunal::config::nearest;
+use tribunal_core::config::nearest;
 
 use super::error::CommandError;
 

@@ -3,10 +3,10 @@
 //! Kafka differs: the shell's console producer waits for each record's result, so it does not batch. Kafka's console producer
 //! batches records, with a default `linger.ms` of one second.
 
-use tribunal::config::Owner;
-use tribunal::error::ErrorCode;
-use tribunal::event::counted;
-use tribunal::live::{Live, RecordOptions, SendOutcome};
+use tribunal_core::config::Owner;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::counted;
+use tribunal_core::live::{Live, RecordOptions, SendOutcome};
 
 use super::admin;
 use super::client_config::{ClientConfig, Properties, reject_both};

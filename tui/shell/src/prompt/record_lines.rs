@@ -4,7 +4,7 @@
 //! Invariant: a producer's input is never executed as commands. If the producer command was rejected or stopped at an invalid line,
 //! the rest of its input is skipped.
 
-use tribunal::event::counted;
+use tribunal_core::event::counted;
 
 use super::commands;
 use super::error::CommandError;

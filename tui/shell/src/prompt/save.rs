@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use tribunal::trial::Trial;
 use tribunal_console::files::replace;
+use tribunal_core::trial::Trial;
 
 use super::cluster::PromptCluster;
 use super::error::CommandError;

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tribunal::live::{Live, RecordingExtent};
-use tribunal::scenario::{FaultAction, Scenario};
+use tribunal_core::live::{Live, RecordingExtent};
+use tribunal_core::scenario::{FaultAction, Scenario};
 
 use super::cluster::{PromptCluster, push_unique};
 use super::commands::{self, Completer, LineAction, ParsedLine, find_tool};

@@ -1,6 +1,6 @@
 //! Parses durations such as `500ms`, `1.5s` and `1m30s`.
 
-use tribunal::time::Duration;
+use tribunal_core::time::Duration;
 
 use super::error::CommandError;
 

@@ -3,13 +3,13 @@
 //! Kafka differs: in the shell, the partition count and the replication factor default to 1 rather than to the values in the broker
 //! configuration.
 
-use tribunal::config::Owner;
-use tribunal::error::ErrorCode;
-use tribunal::event::is_internal;
-use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
-use tribunal::live::Live;
-use tribunal::pattern::Pattern;
-use tribunal::protocol::{ConfigSource, MetadataPartition, MetadataTopic};
+use tribunal_core::config::Owner;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::is_internal;
+use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
+use tribunal_core::live::Live;
+use tribunal_core::pattern::Pattern;
+use tribunal_core::protocol::{ConfigSource, MetadataPartition, MetadataTopic};
 
 use super::cluster::{PromptCluster, push_unique};
 use super::commands::{LineAction, reject_misplaced, tool_action, usage_error};

@@ -4,14 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::error::ErrorCode;
-use tribunal::event::keys::one_line;
-use tribunal::event::{TransactionCall, TransactionFacts, TransactionState};
-use tribunal::ids::{BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, TopicPartition};
-use tribunal::live::{Live, TransactionCallOutcome};
-use tribunal::pattern::Pattern;
-use tribunal::protocol::{DescribedProducer, MetadataTopic};
-use tribunal::time::Timestamp;
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{TransactionCall, TransactionFacts, TransactionState};
+use tribunal_core::ids::{BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, TopicPartition};
+use tribunal_core::live::{Live, TransactionCallOutcome};
+use tribunal_core::pattern::Pattern;
+use tribunal_core::protocol::{DescribedProducer, MetadataTopic};
+use tribunal_core::time::Timestamp;
 
 use super::admin;
 use super::cluster::{OpenProducer, PromptCluster};
@@ -446,8 +446,8 @@ impl AlignedTable {
 
 #[cfg(test)]
 mod tests {
-    use tribunal::ids::{Sequence, TopicId};
-    use tribunal::time::Duration;
+    use tribunal_core::ids::{Sequence, TopicId};
+    use tribunal_core::time::Duration;
 
     use super::*;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use tribunal::scenario::Document;
-use tribunal::scenario::fault_kinds::{FaultKind, TargetSyntax};
 use tribunal_console::files::quoted;
+use tribunal_core::scenario::Document;
+use tribunal_core::scenario::fault_kinds::{FaultKind, TargetSyntax};
 
 use crate::prompt::split_words;
 

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use tribunal::live::{ClusterDefinition, Live};
-use tribunal::scenario::{Scenario, is_user_name};
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::output;
 use tribunal_console::problem::Problem;
+use tribunal_core::live::{ClusterDefinition, Live};
+use tribunal_core::scenario::{Scenario, is_user_name};
 #[doc(hidden)]
 pub use tribunal_serve::runner::users_of;
 use tribunal_serve::security::{ClientSecurity, ControlToken, MECHANISMS_KEY, OAUTHBEARER, Protection, Protocol, UserFiles};
@@ -34,7 +34,7 @@ pub struct SecurityOptions {
 
 /// Parses a user name. Returns an empty string for an invalid name, so that clap does not echo a value that may contain a password.
 pub fn user_name(text: &str) -> Result<String, std::convert::Infallible> {
-    Ok(if is_user_name(text) && text != tribunal::security::ANONYMOUS { text.to_owned() } else { String::new() })
+    Ok(if is_user_name(text) && text != tribunal_core::security::ANONYMOUS { text.to_owned() } else { String::new() })
 }
 
 /// Returns an error if [`user_name`] rejected the name.

@@ -1,6 +1,6 @@
 //! A served cluster together with its shell and its control API.
 
-use tribunal::live::Live;
+use tribunal_core::live::Live;
 use tribunal_serve::control::ClusterControl;
 
 use crate::prompt::PromptSession;

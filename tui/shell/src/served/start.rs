@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use tribunal::live::external_clients::Gateway;
-use tribunal::live::{ClusterDefinition, Live};
-use tribunal::scenario::Scenario;
-use tribunal::time::Timestamp;
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::remote::RemoteSender;
 use tribunal_console::{output, source};
+use tribunal_core::live::external_clients::Gateway;
+use tribunal_core::live::{ClusterDefinition, Live};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Timestamp;
 use tribunal_serve::application::MonitoredHost;
 use tribunal_serve::control::ClusterControl;
 use tribunal_serve::security::ControlToken;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use crate::prompt::{Completer, LineReply, NextAction, PromptSession};
-use tribunal::scenario::fault_kinds::FaultKind;
 use tribunal_console::problem::Problem;
+use tribunal_core::scenario::fault_kinds::FaultKind;
 use tribunal_serve::control::ControlErrorKind;
 use tribunal_serve::control::api::{ApiRequest, ApiResult};
 

@@ -5,14 +5,14 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::channel;
 
-use tribunal::event::{Event, RunFacts};
-use tribunal::ids::ProcessId;
-use tribunal::live::external_clients::{ExchangeStatus, Gateway};
-use tribunal::sim::world::World;
-use tribunal::time::{Duration, Instant, Timestamp};
-use tribunal::trace::{Trace, TraceError};
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteReceiver, RemoteSender, RemoteUpdate};
+use tribunal_core::event::{Event, RunFacts};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::live::external_clients::{ExchangeStatus, Gateway};
+use tribunal_core::sim::world::World;
+use tribunal_core::time::{Duration, Instant, Timestamp};
+use tribunal_core::trace::{Trace, TraceError};
 use tribunal_serve::OpenCluster;
 
 use super::console::Console;

@@ -14,13 +14,13 @@ use std::time::Duration as Wait;
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use tribunal::event::counted;
-use tribunal::live::Live;
-use tribunal::scenario::Scenario;
-use tribunal::time::{Duration, Timestamp};
-use tribunal::trial::verdict::Allowance;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
+use tribunal_core::event::counted;
+use tribunal_core::live::Live;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::{Duration, Timestamp};
+use tribunal_core::trial::verdict::Allowance;
 use tribunal_serve::control::ClusterControl;
 use tribunal_serve::runner::{
     self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs, ExpectedValues, InputElsewhere,

@@ -1,7 +1,7 @@
 //! Parses the options of `tribunal test` for authentication and for response faults.
 
 use clap::Args;
-use tribunal::scenario::ResponseFault;
+use tribunal_core::scenario::ResponseFault;
 
 use crate::served::security::user_name;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tribunal::scenario::Scenario;
 use tribunal_console::problem::Problem;
+use tribunal_core::scenario::Scenario;
 use tribunal_serve::WakeHandle;
 use tribunal_serve::runner::{
     ApplicationExit, ExpectedPairs, ExpectedValues, InputElsewhere, Interrupt, LastValues, combine_verdicts, head_start, topic_of,

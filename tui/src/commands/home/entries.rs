@@ -2,8 +2,8 @@
 
 use std::sync::LazyLock;
 
-use tribunal::scenario::{CHAOS, MUSEUM, Scenario, USE_CASES};
 use tribunal_book as book;
+use tribunal_core::scenario::{CHAOS, MUSEUM, Scenario, USE_CASES};
 use tribunal_course::learn::progress::CourseProgress;
 use tribunal_course::learn::{Exercise, Pack};
 use tribunal_screen::home::{Destination, Entry};

@@ -6,10 +6,10 @@ mod progress;
 use std::path::Path;
 use std::sync::Arc;
 
-use tribunal::ids::Step;
-use tribunal::scenario::Scenario;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::Scenario;
 use tribunal_course::learn::progress::CourseProgress;
 use tribunal_course::lessons;
 use tribunal_course::student::StudentCourse;
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn lessons_are_in_teaching_order() {
-        assert_eq!(lessons::LESSONS.len(), tribunal::scenario::LESSONS.len());
+        assert_eq!(lessons::LESSONS.len(), tribunal_core::scenario::LESSONS.len());
         let names: Vec<_> = lessons::LESSONS.iter().filter(|it| it.chapter == 11).map(|it| it.name).collect();
         assert_eq!(names, ["11-retention", "11-retention-skew", "11-clock-skew", "11-clock-jump"]);
     }

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use tribunal::ids::Step;
 use tribunal_console::{files, output};
+use tribunal_core::ids::Step;
 use tribunal_course::learn::answer_files::{self, UnreadableFile};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

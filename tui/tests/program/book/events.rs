@@ -1,6 +1,6 @@
 //! Generates the book's list of events (`events.md`) from the event declarations.
 
-use tribunal::event::Fact;
+use tribunal_core::event::Fact;
 
 /// Returns the page as Markdown.
 pub fn events() -> String {

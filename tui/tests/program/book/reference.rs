@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use tribunal::check::CLAIMS;
+use tribunal_core::check::CLAIMS;
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
 use crate::files::Directory;

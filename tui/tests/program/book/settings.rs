@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::{ExtraBrokerConfig, GroupTimings, Key, Owner, known};
+use tribunal_core::config::{ExtraBrokerConfig, GroupTimings, Key, Owner, known};
 use tribunal_serve::limits::HOST_KEYS;
 
 const INTRODUCTION: &str = "# Kafka settings: which ones are simulated

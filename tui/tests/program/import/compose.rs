@@ -1,9 +1,9 @@
 //! Tests the import of Compose files.
 
 use serde_json::Value;
-use tribunal::event::Acks;
-use tribunal::scenario::Scenario;
 use tribunal_audit::import::{ImportOptions, import};
+use tribunal_core::event::Acks;
+use tribunal_core::scenario::Scenario;
 
 use super::SECRET;
 use crate::files::Directory;

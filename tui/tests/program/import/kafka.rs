@@ -1,8 +1,8 @@
 //! Tests the import of Kafka's own files. In an input, `;` ends a line and ` | ` separates two files.
 
-use tribunal::config::Release;
-use tribunal::scenario::Scenario;
 use tribunal_audit::import::{ImportOptions, Notes};
+use tribunal_core::config::Release;
+use tribunal_core::scenario::Scenario;
 
 use super::SECRET;
 use crate::files::Directory;

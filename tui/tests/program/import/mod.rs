@@ -7,9 +7,9 @@ mod kafka;
 mod spring;
 mod strimzi;
 
-use tribunal::config::Release;
-use tribunal::event::Acks;
-use tribunal::scenario::Scenario;
+use tribunal_core::config::Release;
+use tribunal_core::event::Acks;
+use tribunal_core::scenario::Scenario;
 
 use crate::files::Directory;
 

@@ -1,7 +1,7 @@
 //! Tests the import of Spring files.
 
-use tribunal::scenario::Scenario;
 use tribunal_audit::import::{ImportOptions, Imported};
+use tribunal_core::scenario::Scenario;
 
 use crate::files::Directory;
 

@@ -1,8 +1,8 @@
 //! Tests the import of Strimzi resources and of the output of Kafka's tools, and the rejection of unsupported files.
 
-use tribunal::event::Acks;
-use tribunal::scenario::Scenario;
 use tribunal_audit::import::ImportOptions;
+use tribunal_core::event::Acks;
+use tribunal_core::scenario::Scenario;
 
 use super::ids;
 use crate::files::Directory;

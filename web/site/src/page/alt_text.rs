@@ -1,7 +1,7 @@
 //! Describes a frame in sentences. The web page passes the description to screen readers at each step.
 
-use tribunal::guide::Question;
-use tribunal::ids::ProcessId;
+use tribunal_core::guide::Question;
+use tribunal_core::ids::ProcessId;
 use tribunal_screen::panes::guide::is_shown;
 use tribunal_screen::screen::Model;
 use tribunal_screen::screen::guide::QuestionResult;

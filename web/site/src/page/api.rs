@@ -1,7 +1,7 @@
 //! The requests of the site's lessons, playground and exercises. The emulated terminal uses [`PageRequest`](super::PageRequest).
 
 use serde::{Deserialize, Serialize};
-use tribunal::ids::Step;
+use tribunal_core::ids::Step;
 
 use super::animation::{self, ANIMATION};
 use super::answer_form::{AnswerForm, FormEdit};

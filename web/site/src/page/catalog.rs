@@ -125,7 +125,7 @@ pub(super) fn related_to_exercise(exercise: &Exercise) -> (Vec<Anchor>, Vec<Anch
 pub(crate) fn related_to_page(page: &str) -> Vec<Anchor> {
     let lessons: Vec<&Lesson> = LESSONS.iter().filter(|lesson| page_of(lesson.name) == Some(page)).collect();
     let name = tribunal_book::short_name(page);
-    if lessons.is_empty() && tribunal::scenario::MUSEUM.iter().any(|(exhibit, _)| *exhibit == name) {
+    if lessons.is_empty() && tribunal_core::scenario::MUSEUM.iter().any(|(exhibit, _)| *exhibit == name) {
         return vec![Anchor::new("Walk through this exhibit", name)];
     }
     let exercise = lessons.first().and_then(|lesson| exercise_of(lesson));

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tribunal::ids::Step;
+use tribunal_core::ids::Step;
 use tribunal_course::learn::grade::{first_seed, grade};
 use tribunal_course::learn::submission::{SUFFIX, Submission, is_name};
 use tribunal_course::learn::text::failure_rows;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use tribunal::Scenario;
-use tribunal::event::keys::one_line;
-use tribunal::event::{ClientFact, Event, Fact};
-use tribunal::live::replay::{SessionError, SessionFile};
-use tribunal::trace::{Trace, TraceError};
+use tribunal_core::Scenario;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{ClientFact, Event, Fact};
+use tribunal_core::live::replay::{SessionError, SessionFile};
+use tribunal_core::trace::{Trace, TraceError};
 use tribunal_screen::screen::Recording;
 
 use super::link::{FrameLink, compress};
@@ -119,7 +119,7 @@ impl Files {
         let neither = || {
             format!("{name} is neither a scenario nor a trace. Expected a TOML file, or a file written with --trace or --session.")
         };
-        let text = tribunal::encoding::read_text(bytes.as_slice(), tribunal::scenario::BYTES_MAX)
+        let text = tribunal_core::encoding::read_text(bytes.as_slice(), tribunal_core::scenario::BYTES_MAX)
             .ok()
             .filter(|text| !text.contains('\0') && !text.trim().is_empty());
         let (text, name) = (text.ok_or_else(neither)?, with_extension("toml"));

@@ -32,10 +32,10 @@ use std::sync::Arc;
 
 use ratatui_core::layout::{Position, Size};
 use serde::{Deserialize, Serialize};
-use tribunal::Scenario;
-use tribunal::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
-use tribunal::time::Duration;
 use tribunal_console::catalog::{Choice, first_sentence, groups};
+use tribunal_core::Scenario;
+use tribunal_core::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
+use tribunal_core::time::Duration;
 use tribunal_play::Playground;
 use tribunal_screen::screen::keys;
 use tribunal_screen::screen::layout::SIZE_MIN;

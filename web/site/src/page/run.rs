@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::choice::Randomness;
-use tribunal::event::Event;
-use tribunal::scenario::{Scenario, ScenarioError, embedded};
 use tribunal_console::catalog::{builtin, suggestion};
 use tribunal_console::files::quoted;
 use tribunal_console::position::{find_records, find_step};
+use tribunal_core::choice::Randomness;
+use tribunal_core::event::Event;
+use tribunal_core::scenario::{Scenario, ScenarioError, embedded};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
 use tribunal_screen::screen::{Model, Recording, ViewKind};
 

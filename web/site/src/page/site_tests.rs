@@ -3,7 +3,7 @@
 
 use base64::Engine as _;
 use serde_json::{Value, json};
-use tribunal::Scenario;
+use tribunal_core::Scenario;
 use tribunal_course::learn::Exercise;
 use tribunal_course::lessons::LESSONS;
 
@@ -126,7 +126,7 @@ fn dropped_scenario_opens_and_its_link_works_in_another_browser() {
 fn dropped_trace_keeps_its_seed() {
     let scenario = Scenario::read(OWN_SCENARIO, "own.toml").expect("the scenario is valid");
     let path = std::env::temp_dir().join(format!("tribunal-dropped-{}.trace", std::process::id()));
-    tribunal::run(&scenario, 7).trace.expect("the trace was kept").write(&path).expect("the directory is writable");
+    tribunal_core::run(&scenario, 7).trace.expect("the trace was kept").write(&path).expect("the directory is writable");
     let bytes = std::fs::read(&path).expect("the trace was written");
     std::fs::remove_file(path).expect("the trace was written");
     let mut page = Page::default();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ratatui_core::layout::{Position, Rect};
-use tribunal::guide::Question;
+use tribunal_core::guide::Question;
 use tribunal_screen::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
 use tribunal_screen::screen::model::{ScreenEffect, ScreenOverlay};
 use tribunal_screen::screen::shortcuts::shortcuts;

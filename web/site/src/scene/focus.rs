@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::event::is_internal;
-use tribunal::ids::TopicPartition;
-use tribunal::scenario::Scenario;
-use tribunal::trace::Trace;
-use tribunal::trace::record_history::at_offset;
+use tribunal_core::event::is_internal;
+use tribunal_core::ids::TopicPartition;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::Trace;
+use tribunal_core::trace::record_history::at_offset;
 use tribunal_screen::flow::{Flow, FlowInput, SentRecord};
 use tribunal_screen::screen::{Model, Recording};
 

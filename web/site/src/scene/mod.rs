@@ -23,10 +23,10 @@ mod tests;
 
 use std::sync::Arc;
 
-use tribunal::ids::{Offset, TopicPartition};
-use tribunal::scenario::Scenario;
-use tribunal::time::Instant;
-use tribunal::trace::Trace;
+use tribunal_core::ids::{Offset, TopicPartition};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Instant;
+use tribunal_core::trace::Trace;
 use tribunal_screen::flow::SentRecord;
 use tribunal_screen::screen::{Model, Recording, ViewKind};
 
@@ -223,7 +223,7 @@ impl Scene {
         };
         let scene = |((board, shots), model): ((&Storyboard, &Vec<TimedShot<'_>>), &Model)| {
             let recording = &model.recording;
-            let brokers = recording.names.processes().filter(|(id, _)| matches!(id, tribunal::ProcessId::Broker(_)));
+            let brokers = recording.names.processes().filter(|(id, _)| matches!(id, tribunal_core::ProcessId::Broker(_)));
             let brokers: Vec<String> = brokers.map(|(_, name)| name.to_owned()).collect();
             let records = focus.iter().flat_map(|focus| &focus.records);
             let offsets: Vec<_> =

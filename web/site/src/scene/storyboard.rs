@@ -1,8 +1,8 @@
 //! Draws each step of a run's walkthrough, and lines up the steps of runs that are shown side by side.
 
-use tribunal::ids::Step;
-use tribunal::time::{Duration, Instant};
 use tribunal_console::text::reading_time;
+use tribunal_core::ids::Step;
+use tribunal_core::time::{Duration, Instant};
 use tribunal_screen::flow::StepKind;
 use tribunal_screen::flow::diagram::Selection;
 use tribunal_screen::screen::Model;

@@ -1,12 +1,12 @@
 //! Tests the captions of the animations that follow one record.
 
-use tribunal::Scenario;
-use tribunal::scenario::LESSONS;
+use tribunal_core::Scenario;
+use tribunal_core::scenario::LESSONS;
 
 use super::*;
 
 fn trace(scenario: &Scenario) -> Trace {
-    tribunal::run(scenario, scenario.seed).trace.expect("it was kept")
+    tribunal_core::run(scenario, scenario.seed).trace.expect("it was kept")
 }
 
 fn scene(trace: &Trace, selector: RecordSelector<'_>) -> Scene {

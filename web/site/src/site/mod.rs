@@ -17,9 +17,9 @@ mod sidebar;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html};
-use tribunal::scenario::embedded;
 use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, redirects};
 use tribunal_console::markup;
+use tribunal_core::scenario::embedded;
 
 use crate::page::catalog::related_to_page;
 use crate::page::link::FrameLink;

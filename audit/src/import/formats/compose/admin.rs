@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::config::Owner;
+use tribunal_core::config::Owner;
 
 use super::images::{Family, Image};
 use super::service::{MountedFile, Service};

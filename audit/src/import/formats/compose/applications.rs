@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
 
 use super::images::{Image, to_key};
 use super::service::{Service, Source};

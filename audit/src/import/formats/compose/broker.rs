@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use tribunal::config::{Lookup, Owner};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::{Lookup, Owner};
 
 use super::images::{Family, Image, to_key};
 use super::service::{MountedFile, Service, Source};

@@ -1,6 +1,6 @@
 //! Recognizes the lines that Kafka's tools print, and splits them into fields.
 
-use tribunal::config::Owner;
+use tribunal_core::config::Owner;
 
 use crate::import::formats::is_simulated_key;
 use crate::import::inventory::{Entry, Location};

@@ -2,8 +2,8 @@
 //!
 //! Source: the defaults in Kafka's `StreamsConfig`, and in `Worker` and `DistributedConfig` of Connect.
 
-use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
 
 use super::{defaults, overlay, with_prefix};
 use crate::import::inventory::{ClientFile, Entry, Inventory, Location, TopicFile, last_entry};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
 
 use super::librdkafka;
 use crate::import::inventory::{Entry, Location};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
 
 use super::library::without_topic_prefix;
 use super::{defaults, overlay};

@@ -7,9 +7,9 @@ mod librdkafka;
 use std::collections::BTreeMap;
 
 use java_properties::{LineContent, PropertiesIter};
-use tribunal::config::Owner;
-use tribunal::config::known::{HIDDEN, is_password};
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
+use tribunal_core::config::known::{HIDDEN, is_password};
 
 use self::library::Scope;
 use crate::import::inventory::{ClientFile, Entry, Inventory, Location, ServerFile, last_entry, overlay};

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::config::Owner;
+use tribunal_core::config::Owner;
 
 use super::Findings;
 use super::environment::{Environment, uniform};
@@ -165,7 +165,7 @@ fn convert(value: &str, unit: Unit) -> Option<String> {
         Unit::Plain | Unit::Boolean => return None,
         Unit::IsolationLevel => return Some(format!("read_{}", uniform(&value).strip_prefix("read")?)),
         Unit::Millis if value.starts_with('p') => {
-            return tribunal::config::iso_duration(&value.to_uppercase()).map(|time| time.as_millis().to_string());
+            return tribunal_core::config::iso_duration(&value.to_uppercase()).map(|time| time.as_millis().to_string());
         }
         Unit::Millis => &[("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)],
         Unit::Bytes => &[("b", 1), ("kb", 1 << 10), ("mb", 1 << 20), ("gb", 1 << 30)],

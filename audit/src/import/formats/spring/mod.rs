@@ -21,8 +21,8 @@ mod unapplied;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
 
 use self::documents::Documents;
 

@@ -1,6 +1,6 @@
 //! Compares values of the client settings that decide whether records are lost, skipped or duplicated.
 
-use tribunal::config::Owner;
+use tribunal_core::config::Owner;
 
 use crate::import::inventory::{ClientFile, last_entry};
 

@@ -1,7 +1,7 @@
 //! Reads the resources that run Kafka clients, and reports other resources that contain Kafka settings.
 
-use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Owner;
 
 use super::cluster::Cluster;
 use super::resource::Resource;

@@ -1,7 +1,7 @@
 //! Reads the `Kafka` resource: the release, the settings of all nodes, and the name that other resources refer to.
 
-use tribunal::config::Release;
 use tribunal_console::problem::Problem;
+use tribunal_core::config::Release;
 
 use super::resource::Resource;
 use crate::import::formats::{closest_release, is_simulated_key};

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use tribunal::config::Release;
+use tribunal_core::config::Release;
 
 use crate::import::formats::yaml;
 use crate::import::inventory::{Inventory, Location};

@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
-use tribunal::VerdictStatus;
-use tribunal::encoding::decode;
+use tribunal_core::VerdictStatus;
+use tribunal_core::encoding::decode;
 
 use super::super::file::{LINE_MAX, ResultsInfo, end_last_line, open_locked};
 use super::super::missing::missing_runs;

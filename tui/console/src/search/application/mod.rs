@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tribunal::VerdictStatus;
-use tribunal::event::counted;
-use tribunal::time::Duration;
+use tribunal_core::VerdictStatus;
+use tribunal_core::event::counted;
+use tribunal_core::time::Duration;
 
 use crate::output::{escape_line, line};
 use crate::problem::{ExitVerdict, Problem};

@@ -6,10 +6,10 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use tribunal::encoding::decode;
-use tribunal::scenario::{ChaosKind, Scenario, run_text};
-use tribunal::trace::REVISION;
-use tribunal::trial::search::{Branch, ExhaustiveReport, SearchSpace};
+use tribunal_core::encoding::decode;
+use tribunal_core::scenario::{ChaosKind, Scenario, run_text};
+use tribunal_core::trace::REVISION;
+use tribunal_core::trial::search::{Branch, ExhaustiveReport, SearchSpace};
 
 use crate::problem::Problem;
 use crate::search::file::{LINE_MAX, end_last_line, open_locked};

@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use tribunal::event::counted;
-use tribunal::trial::explore::Shard;
-use tribunal::trial::search::{ExhaustiveReport, ExhaustiveSearch, grouped};
-use tribunal::{FaultModel, Trial};
+use tribunal_core::event::counted;
+use tribunal_core::trial::explore::Shard;
+use tribunal_core::trial::search::{ExhaustiveReport, ExhaustiveSearch, grouped};
+use tribunal_core::{FaultModel, Trial};
 
 use self::file::{BranchFile, Header, read_branches, read_header};
 use self::report::ReportOptions;

@@ -4,11 +4,11 @@ use std::io;
 use std::path::Path;
 
 use serde_json::json;
-use tribunal::VerdictStatus;
-use tribunal::event::counted;
-use tribunal::scenario::Scenario;
-use tribunal::trial::explore::Shard;
-use tribunal::trial::search::{ExhaustiveReport, Finding, grouped};
+use tribunal_core::VerdictStatus;
+use tribunal_core::event::counted;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trial::explore::Shard;
+use tribunal_core::trial::search::{ExhaustiveReport, Finding, grouped};
 
 use crate::files::{create_or_reuse, quoted};
 use crate::fingerprint::watch_command;

@@ -1,8 +1,8 @@
 //! The captions for faults, elections and changes of the in-sync replicas.
 
-use tribunal::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFact, NetworkFact, RaftFact, WorldFact};
-use tribunal::ids::{BrokerSet, ProcessId};
-use tribunal::trace::view::{PartitionView, ProcessView};
+use tribunal_core::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFact, NetworkFact, RaftFact, WorldFact};
+use tribunal_core::ids::{BrokerSet, ProcessId};
+use tribunal_core::trace::view::{PartitionView, ProcessView};
 
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
@@ -163,7 +163,7 @@ impl CaptionWriter<'_> {
             }
             _ => None,
         });
-        let sentence = |((leader, is_clean), partitions): ((Option<tribunal::ids::BrokerId>, bool), Vec<_>)| match (
+        let sentence = |((leader, is_clean), partitions): ((Option<tribunal_core::ids::BrokerId>, bool), Vec<_>)| match (
             leader,
             self.partitions(partitions),
         ) {

@@ -1,8 +1,8 @@
 //! The short captions of a walkthrough that follows one record, and the outcome of that record.
 
-use tribunal::event::{ClientFact, Fact, LogFact, WorldFact, counted};
-use tribunal::ids::{Digest, Offset, ProcessId};
-use tribunal::trace::view::{ReplicaView, TransactionOutcome, TransactionRole};
+use tribunal_core::event::{ClientFact, Fact, LogFact, WorldFact, counted};
+use tribunal_core::ids::{Digest, Offset, ProcessId};
+use tribunal_core::trace::view::{ReplicaView, TransactionOutcome, TransactionRole};
 
 use super::CaptionWriter;
 use crate::flow::StepKind;
@@ -55,7 +55,7 @@ impl CaptionWriter<'_> {
             (StepKind::Truncate, Fact::Log(LogFact::LogTruncated { from, to, why, .. }))
                 if offsets.iter().any(|offset| (to..from).contains(&offset))
                     && self.is_lost(record.digest)
-                    && *why != tribunal::event::TruncationReason::HighWatermark =>
+                    && *why != tribunal_core::event::TruncationReason::HighWatermark =>
             {
                 Some(format!("{process} truncates its log to match the new leader, which deletes {name}."))
             }

@@ -1,7 +1,7 @@
 //! The captions for consumers and consumer groups.
 
-use tribunal::event::{ClientFact, Event, Fact, GroupFact, GroupId, LeaveReason, PositionReason, counted};
-use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
+use tribunal_core::event::{ClientFact, Event, Fact, GroupFact, GroupId, LeaveReason, PositionReason, counted};
+use tribunal_core::ids::{Digest, Offset, ProcessId, TopicPartition};
 
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
@@ -201,7 +201,7 @@ impl CaptionWriter<'_> {
                 inflect(count, "it", "them")
             ));
         }
-        let is_owned = |owned: &&std::sync::Arc<tribunal::trace::view::OwnershipView>| {
+        let is_owned = |owned: &&std::sync::Arc<tribunal_core::trace::view::OwnershipView>| {
             owned.holdings.iter().rev().take(8).any(|it| it.end.is_none())
         };
         let rest = match group.owned.iter().filter(is_owned).count() {

@@ -10,13 +10,13 @@ mod shares;
 
 use std::collections::BTreeSet;
 
-use tribunal::event::keys::one_line;
-use tribunal::event::{Event, counted, event_at};
-use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
-use tribunal::scenario::Layer;
-use tribunal::trace::View;
-use tribunal::trace::narration::fault::event_text;
-use tribunal::trace::narration::join_names;
+use tribunal_core::event::keys::one_line;
+use tribunal_core::event::{Event, counted, event_at};
+use tribunal_core::ids::{Digest, ProcessId, Step, TopicPartition};
+use tribunal_core::scenario::Layer;
+use tribunal_core::trace::View;
+use tribunal_core::trace::narration::fault::event_text;
+use tribunal_core::trace::narration::join_names;
 
 use super::participants::{PartitionRow, format_truncated};
 use super::phrases::{inflect, some};
@@ -158,7 +158,7 @@ impl CaptionWriter<'_> {
                 ProcessId::World => {
                     format!("{}{}.", text.get(..1).unwrap_or_default().to_uppercase(), text.get(1..).unwrap_or_default())
                 }
-                ProcessId::Controller(_) if matches!(event.fact, tribunal::Fact::Controller(_)) => {
+                ProcessId::Controller(_) if matches!(event.fact, tribunal_core::Fact::Controller(_)) => {
                     format!("The controller {text}.")
                 }
                 process => format!("{} {text}.", self.name(process)),

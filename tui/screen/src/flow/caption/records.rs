@@ -1,9 +1,9 @@
 //! The captions for a record's way from a producer into the logs, and for its removal.
 
-use tribunal::event::{Acks, CleaningReason, ClientFact, Event, Fact, LogFact, ReplicaFact, RetentionReason, counted};
-use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
-use tribunal::time::{Duration, Timestamp};
-use tribunal::trace::view::{PartitionView, TransactionRole};
+use tribunal_core::event::{Acks, CleaningReason, ClientFact, Event, Fact, LogFact, ReplicaFact, RetentionReason, counted};
+use tribunal_core::ids::{Digest, Offset, ProcessId, TopicPartition};
+use tribunal_core::time::{Duration, Timestamp};
+use tribunal_core::trace::view::{PartitionView, TransactionRole};
 
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
@@ -56,7 +56,7 @@ impl CaptionWriter<'_> {
                 self.name(first.process),
                 self.partitions([*partition]),
                 match reason {
-                    tribunal::event::TruncationReason::HighWatermark => format!("to its own high watermark ({to})"),
+                    tribunal_core::event::TruncationReason::HighWatermark => format!("to its own high watermark ({to})"),
                     other => other.text().to_owned(),
                 },
                 offsets(*to, from.previous()?)
@@ -280,7 +280,8 @@ impl CaptionWriter<'_> {
             Fact::Client(ClientFact::SendFailed { code, partition, .. }) => {
                 let leader = self.view.partition(*partition).and_then(PartitionView::leader_id).map(ProcessId::Broker);
                 let skewed = leader.filter(|leader| {
-                    *code == tribunal::error::ErrorCode::InvalidTimestamp && self.flow.history.clock_error(self.view, *leader) != 0
+                    *code == tribunal_core::error::ErrorCode::InvalidTimestamp
+                        && self.flow.history.clock_error(self.view, *leader) != 0
                 });
                 let reason = skewed.map(|it| {
                     format!(
@@ -339,16 +340,17 @@ impl CaptionWriter<'_> {
         let (brokers, count) = self.names(deleting.map(|(event, _)| event.process), "broker");
         let nearby =
             (1..=16).flat_map(|distance| [event.step.0.checked_sub(distance), event.step.0.checked_add(distance)]).flatten();
-        let deleted = nearby.filter_map(|step| tribunal::event::event_at(self.events, tribunal::Step(step))).find_map(|other| {
-            match &other.fact {
-                Fact::Log(LogFact::SegmentDeleted { segment })
-                    if other.process == event.process && segment.partition == id && segment.end == new =>
-                {
-                    Some(segment)
+        let deleted =
+            nearby.filter_map(|step| tribunal_core::event::event_at(self.events, tribunal_core::Step(step))).find_map(|other| {
+                match &other.fact {
+                    Fact::Log(LogFact::SegmentDeleted { segment })
+                        if other.process == event.process && segment.partition == id && segment.end == new =>
+                    {
+                        Some(segment)
+                    }
+                    _ => None,
                 }
-                _ => None,
-            }
-        });
+            });
         let start = format!(
             "{brokers} {} {} of {}",
             inflect(count, "deletes", "delete"),

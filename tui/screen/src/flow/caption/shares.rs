@@ -1,7 +1,7 @@
 //! The captions for share groups.
 
-use tribunal::event::{Event, Fact, MemberId, SettleReason, ShareFact, counted};
-use tribunal::ids::{Digest, Offset, TopicPartition};
+use tribunal_core::event::{Event, Fact, MemberId, SettleReason, ShareFact, counted};
+use tribunal_core::ids::{Digest, Offset, TopicPartition};
 
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::participants::Subscriber;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::event::{Acks, GroupKind, GroupState, counted};
-use tribunal::ids::{ProcessId, TopicPartition};
-use tribunal::scenario::Layer;
-use tribunal::trace::view::GroupView;
+use tribunal_core::event::{Acks, GroupKind, GroupState, counted};
+use tribunal_core::ids::{ProcessId, TopicPartition};
+use tribunal_core::scenario::Layer;
+use tribunal_core::trace::view::GroupView;
 
 use super::{Builder, ClientRecord, Detail, Group, Label, Object, bad, dim, plain};
 use crate::flow::Tone;

@@ -1,7 +1,7 @@
 //! Connects the objects, and finds the records and votes that travel at the current step.
 
-use tribunal::event::{ClientFact, Event, Fact, LogFact, RaftFact, ShareFact, event_at};
-use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, TopicPartition};
+use tribunal_core::event::{ClientFact, Event, Fact, LogFact, RaftFact, ShareFact, event_at};
+use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId, TopicPartition};
 
 use super::{Builder, Diagram, Link, LinkKind, LinkState, Message};
 use crate::flow::participants::label;

@@ -8,11 +8,11 @@ mod partitions;
 mod servers;
 mod timers;
 
-use tribunal::event::{CrashKind, Event, Fact, event_at};
-use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::Layer;
-use tribunal::trace::View;
-use tribunal::trace::view::ProcessState;
+use tribunal_core::event::{CrashKind, Event, Fact, event_at};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::scenario::Layer;
+use tribunal_core::trace::View;
+use tribunal_core::trace::view::ProcessState;
 
 use super::focus::Focus;
 use super::phrases::{format_time_of_day, skew, some, wall_clock};
@@ -149,7 +149,7 @@ fn bad(text: impl Into<String>) -> Label {
 
 impl Object {
     fn new(name: &str) -> Self {
-        let name = tribunal::event::keys::one_line(name).into_owned();
+        let name = tribunal_core::event::keys::one_line(name).into_owned();
         Self { process: None, name, state: None, is_down: false, is_voter: false, color: None, details: Vec::new(), priority: 0 }
     }
 
@@ -187,7 +187,7 @@ impl Builder<'_> {
     }
 
     fn name(&self, process: ProcessId) -> String {
-        tribunal::event::keys::one_line(self.flow.names.process(process)).into_owned()
+        tribunal_core::event::keys::one_line(self.flow.names.process(process)).into_owned()
     }
 
     /// Returns the state of a process that has started but is not running.

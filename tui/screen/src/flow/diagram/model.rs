@@ -1,7 +1,7 @@
 //! The objects, logs, links and timers at one step of a run. Nothing in this model has a position or a size.
 
-use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
-use tribunal::time::{Duration, Instant};
+use tribunal_core::ids::{Digest, Offset, ProcessId, TopicPartition};
+use tribunal_core::time::{Duration, Instant};
 
 use crate::flow::{Marker, RecordState, Tone};
 

@@ -1,9 +1,9 @@
 //! The few words with which an object shows what happens to it at the current step.
 
-use tribunal::event::{
+use tribunal_core::event::{
     ClientFact, ControllerFact, Event, Fact, GroupFact, LeaveReason, LogFact, NetworkFact, RaftFact, TransactionFact, WorldFact,
 };
-use tribunal::ids::ProcessId;
+use tribunal_core::ids::ProcessId;
 
 use super::{Builder, Label};
 use crate::flow::Tone;
@@ -112,8 +112,11 @@ impl Builder<'_> {
             Fact::World(WorldFact::CertificateRenewed { .. }) => note("certificate renewed").or("cert renewed"),
             Fact::World(WorldFact::TokenExpired { .. }) => note("token expired"),
             Fact::World(WorldFact::ClockJumped { by_us, .. }) => {
-                let jump =
-                    format!("{}{}", if *by_us < 0 { '-' } else { '+' }, format_duration(tribunal::Duration(by_us.unsigned_abs())));
+                let jump = format!(
+                    "{}{}",
+                    if *by_us < 0 { '-' } else { '+' },
+                    format_duration(tribunal_core::Duration(by_us.unsigned_abs()))
+                );
                 note(format!("clock jumps {jump}")).or(format!("clock {jump}"))
             }
             Fact::Network(NetworkFact::AccessDenied { client, .. }) => note(format!("ACL denies {}", self.name(*client))),

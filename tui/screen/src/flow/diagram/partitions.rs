@@ -1,10 +1,12 @@
 //! Describes the partitions: the records of their replicas around the offsets that matter, and the progress of their readers.
 
-use tribunal::event::{ClientFact, Fact, LogFact, PartitionFacts, counted};
-use tribunal::ids::{Digest, Offset, ProcessId};
-use tribunal::scenario::Layer;
-use tribunal::time::Duration;
-use tribunal::trace::view::{LogTransactions, PartitionView, RecordView, ReplicaView, Role, TransactionOutcome, TransactionRole};
+use tribunal_core::event::{ClientFact, Fact, LogFact, PartitionFacts, counted};
+use tribunal_core::ids::{Digest, Offset, ProcessId};
+use tribunal_core::scenario::Layer;
+use tribunal_core::time::Duration;
+use tribunal_core::trace::view::{
+    LogTransactions, PartitionView, RecordView, ReplicaView, Role, TransactionOutcome, TransactionRole,
+};
 
 use super::clients::member_color;
 use super::{Arrangement, Builder, Detail, Label, Log, Partition, Reader, Record, bad, dim, plain};
@@ -379,7 +381,7 @@ impl Builder<'_> {
     }
 
     fn owner(&self, source: &Source<'_>, subscriber: &Subscriber) -> (Label, Option<u8>) {
-        let client = |name: &str| Label::new(tribunal::event::keys::one_line(name), Tone::Client);
+        let client = |name: &str| Label::new(tribunal_core::event::keys::one_line(name), Tone::Client);
         let Some(id) = subscriber.group().filter(|_| !subscriber.is_share_group) else { return (client(&subscriber.name), None) };
         let group = self.view.group(id);
         let owner = if subscriber.members.is_empty() {

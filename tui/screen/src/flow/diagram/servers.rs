@@ -1,9 +1,9 @@
 //! Describes the brokers and the controllers, including their part in the metadata quorum.
 
-use tribunal::event::{DiskFault, QuorumRole, counted};
-use tribunal::ids::ProcessId;
-use tribunal::scenario::Layer;
-use tribunal::trace::view::ProcessView;
+use tribunal_core::event::{DiskFault, QuorumRole, counted};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::scenario::Layer;
+use tribunal_core::trace::view::ProcessView;
 
 use super::{Arrangement, Builder, Detail, Label, Object, Partition, bad, dim, plain};
 use crate::flow::Tone;
@@ -112,7 +112,7 @@ impl Builder<'_> {
         }
         if partitions.len() == self.focus.partition_rows.len() {
             let is_led = |it: &&Partition| {
-                self.view.partition(it.id).and_then(tribunal::trace::view::PartitionView::leader_id).map(ProcessId::Broker)
+                self.view.partition(it.id).and_then(tribunal_core::trace::view::PartitionView::leader_id).map(ProcessId::Broker)
                     == Some(process)
             };
             let led: Vec<_> = partitions.iter().filter(is_led).map(|it| it.id).collect();

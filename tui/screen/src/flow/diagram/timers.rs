@@ -1,9 +1,9 @@
 //! Finds the timeouts that are running out. A trace has no event for a timer, so each one is measured from the event that resets it.
 
-use tribunal::event::{GroupKind, QuorumRole};
-use tribunal::ids::ProcessId;
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::view::{GroupView, PartitionView, ProcessView, ReplicaView};
+use tribunal_core::event::{GroupKind, QuorumRole};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::view::{GroupView, PartitionView, ProcessView, ReplicaView};
 
 use super::{Builder, Label, LinkState, Timer, plain};
 use crate::flow::history::Signal;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::event::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, Purpose, RaftFact, ShareFact, event_at,
 };
-use tribunal::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
-use tribunal::time::{Duration, Instant};
+use tribunal_core::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::time::{Duration, Instant};
 
 use super::TimeSeries;
 

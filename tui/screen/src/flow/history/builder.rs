@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tribunal::error::ErrorCode;
-use tribunal::event::{
+use tribunal_core::error::ErrorCode;
+use tribunal_core::event::{
     ApiKey, BatchFacts, ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, FaultIndex, GroupFact, LogFact, NetworkFact,
     PositionReason, Purpose, ReplicaFact, WorldFact, event_at,
 };
-use tribunal::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::View;
+use tribunal_core::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::View;
 
 use super::{Anomaly, History, Key, RecordSends, RecordStatus, SendState, ShareHistory};
 use crate::flow::frame::COLORS;

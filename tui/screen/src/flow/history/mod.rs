@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, GroupId, Names, SentRecord, ShareFact, WorldFact};
-use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::View;
+use tribunal_core::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, GroupId, Names, SentRecord, ShareFact, WorldFact};
+use tribunal_core::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::View;
 
 use super::participants::{Participants, Subscriber};
 pub(super) use activity::{RECENT_RECORDS, RecordStatus, Signal};

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::{Event, GroupId, MemberId, SettleReason, ShareFact};
-use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal::protocol::{RecordState, StateBatch};
+use tribunal_core::event::{Event, GroupId, MemberId, SettleReason, ShareFact};
+use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::protocol::{RecordState, StateBatch};
 
 use super::{OFFSETS_RETAINED, TimeSeries};
 

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use tribunal::ids::{Offset, ProcessId};
+use tribunal_core::ids::{Offset, ProcessId};
 
 use super::{Area, Painter, fit};
 use crate::flow::diagram::{ClientRecord, Detail, Group, Label, Object, ObjectId, Timer};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::ids::TopicPartition;
+use tribunal_core::ids::TopicPartition;
 
 use super::Painter;
 use crate::flow::diagram::{Link, LinkKind, LinkState};

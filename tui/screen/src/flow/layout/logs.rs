@@ -1,6 +1,6 @@
 //! Maps the offsets of a partition to columns, and draws the rows that share those columns.
 
-use tribunal::ids::Offset;
+use tribunal_core::ids::Offset;
 
 use super::Painter;
 use crate::flow::diagram::{Label, Log, Partition, Reader, Record};

@@ -22,7 +22,7 @@ mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::ids::{Offset, TopicPartition};
+use tribunal_core::ids::{Offset, TopicPartition};
 
 use super::diagram::{Arrangement, Diagram, Label, Object, ObjectId};
 use super::participants::columns;

@@ -1,6 +1,6 @@
 //! Arranges the partitions by topic: each topic is a box with a few rows for each of its partitions.
 
-use tribunal::event::counted;
+use tribunal_core::event::counted;
 
 use super::logs::Cells;
 use super::{Area, Painter, fit};

@@ -1,11 +1,11 @@
 //! Decides which kind of step each event belongs to.
 
-use tribunal::event::{
+use tribunal_core::event::{
     ClientFact, ControllerFact, Event, Fact, FailureAction, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact,
     SettleReason, ShareFact, TransactionCall, TransactionFact, WorldFact,
 };
-use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
-use tribunal::scenario::Layer;
+use tribunal_core::ids::{Digest, ProcessId, Step, TopicPartition};
+use tribunal_core::scenario::Layer;
 
 use super::{FlowStep, StepInputs, StepKind};
 use crate::flow::history::SLOW_ACK;
@@ -147,7 +147,7 @@ impl StepInputs<'_> {
             }
             ControllerFact::ControllerActivated { .. } => (StepKind::Controller, None),
             ControllerFact::TopicCreated { topic }
-                if !tribunal::event::is_internal(&topic.name) && !self.history.reloads.contains(&event.step) =>
+                if !tribunal_core::event::is_internal(&topic.name) && !self.history.reloads.contains(&event.step) =>
             {
                 (StepKind::Admin, None)
             }

@@ -9,10 +9,10 @@ mod classify;
 
 use std::collections::BTreeMap;
 
-use tribunal::event::{Event, Fact, ReplicaFact, ShareFact, event_at};
-use tribunal::ids::{ProcessId, Step, TopicPartition};
-use tribunal::scenario::Layer;
-use tribunal::time::{Duration, Instant};
+use tribunal_core::event::{Event, Fact, ReplicaFact, ShareFact, event_at};
+use tribunal_core::ids::{ProcessId, Step, TopicPartition};
+use tribunal_core::scenario::Layer;
+use tribunal_core::time::{Duration, Instant};
 
 use super::focus::LessonScript;
 use super::history::{Anomaly, History};
@@ -375,7 +375,7 @@ impl StepInputs<'_> {
 
     /// Returns the last event before the first record, fault or guide stop. Everything earlier is the setup of the cluster.
     fn intro_event(&self) -> Option<&Event> {
-        let first = tribunal::trace::fold::first_activity(self.events)
+        let first = tribunal_core::trace::fold::first_activity(self.events)
             .into_iter()
             .chain(self.script.guide_steps.iter().map(|guide_step| guide_step.step))
             .chain(self.violations.iter().copied())

@@ -1,10 +1,10 @@
 //! Draws one row per group member, with the consumer's own state and the coordinator's view of the member.
 
 use ratatui_core::style::Style;
-use tribunal::event::{GroupState, counted};
-use tribunal::ids::{ProcessId, TopicPartition};
-use tribunal::trace::view::{ConsumerView, MemberView, ProcessState};
-use tribunal::trace::{Names, View};
+use tribunal_core::event::{GroupState, counted};
+use tribunal_core::ids::{ProcessId, TopicPartition};
+use tribunal_core::trace::view::{ConsumerView, MemberView, ProcessState};
+use tribunal_core::trace::{Names, View};
 
 use super::super::canvas::{Pane, width};
 use super::super::table::{ClusterSpan, row};

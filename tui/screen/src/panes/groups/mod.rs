@@ -23,10 +23,10 @@ mod shares;
 mod summary;
 mod transactions;
 
-use tribunal::event::{GroupKind, GroupState};
-use tribunal::ids::ProcessId;
-use tribunal::trace::View;
-use tribunal::trace::view::GroupView;
+use tribunal_core::event::{GroupKind, GroupState};
+use tribunal_core::ids::ProcessId;
+use tribunal_core::trace::View;
+use tribunal_core::trace::view::GroupView;
 
 use super::canvas::{Pane, short_time, width};
 use super::view::{ScreenView, ViewText, move_clamped, move_wrapping};
@@ -322,12 +322,12 @@ fn legend(pane: &mut Pane<'_>) {
 
 /// Returns the selected partition of the selected group.
 #[must_use]
-pub fn selected(model: &Model) -> Option<tribunal::ids::TopicPartition> {
+pub fn selected(model: &Model) -> Option<tribunal_core::ids::TopicPartition> {
     from_selected(model).next()?.owned.get(model.row).map(|owned| owned.partition)
 }
 
 fn is_dead(view: &View, process: ProcessId) -> bool {
-    view.process(process).is_some_and(tribunal::trace::view::ProcessView::is_dead)
+    view.process(process).is_some_and(tribunal_core::trace::view::ProcessView::is_dead)
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! Draws the ownership chart of a group. Each row shows one partition's owners over time and its offsets.
 
 use ratatui_core::style::Style;
-use tribunal::ids::{Offset, ProcessId};
-use tribunal::time::Instant;
-use tribunal::trace::view::{OwnershipPeriod, OwnershipView};
+use tribunal_core::ids::{Offset, ProcessId};
+use tribunal_core::time::Instant;
+use tribunal_core::trace::view::{OwnershipPeriod, OwnershipView};
 
 use super::super::canvas::{Pane, short_name, short_time, width};
 use super::{GroupContext, epoch_text, members};

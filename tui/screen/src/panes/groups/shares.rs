@@ -11,9 +11,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::event::{AssignmentFacts, Event, Fact, GroupId, MemberId, SettleReason, ShareFact, counted};
-use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal::protocol::RecordState;
+use tribunal_core::event::{AssignmentFacts, Event, Fact, GroupId, MemberId, SettleReason, ShareFact, counted};
+use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::protocol::RecordState;
 
 use super::super::canvas::{Pane, width};
 use super::members::partitions_text;

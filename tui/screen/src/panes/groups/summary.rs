@@ -1,7 +1,7 @@
 //! Summarizes the state of a group in one sentence. Problems take priority over the normal group state.
 
 use ratatui_core::style::Style;
-use tribunal::event::GroupState;
+use tribunal_core::event::GroupState;
 
 use super::members::MemberRow;
 use super::{GroupContext, is_dead};

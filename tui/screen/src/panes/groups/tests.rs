@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use ratatui_core::layout::Rect;
-use tribunal::event::{ClientFact, Event, Fact, LogFact, WorldFact};
-use tribunal::ids::Offset;
+use tribunal_core::event::{ClientFact, Event, Fact, LogFact, WorldFact};
+use tribunal_core::ids::Offset;
 use tribunal_tests::traces;
 
 use crate::export::Format;

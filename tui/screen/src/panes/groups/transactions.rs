@@ -8,8 +8,8 @@
 //!    shop-2            CompleteAbort        8     1          —  —
 //! ```
 
-use tribunal::event::{TransactionFacts, TransactionState, TransactionalId};
-use tribunal::trace::View;
+use tribunal_core::event::{TransactionFacts, TransactionState, TransactionalId};
+use tribunal_core::trace::View;
 
 use super::super::canvas::{Pane, short_time};
 use super::super::table::{ClusterSpan, row};

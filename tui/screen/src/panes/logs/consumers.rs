@@ -8,9 +8,9 @@
 //!
 //! Invariant: every consumer is shown. Consumers that do not get their own row share the last row.
 
-use tribunal::ids::Offset;
-use tribunal::trace::Names;
-use tribunal::trace::view::{PartitionConsumer, PartitionView, ProcessState, ReplicaView};
+use tribunal_core::ids::Offset;
+use tribunal_core::trace::Names;
+use tribunal_core::trace::view::{PartitionConsumer, PartitionView, ProcessState, ReplicaView};
 
 use super::super::canvas::{Pane, short_name, width};
 use super::{LogsContext, RIGHT_MARGIN};

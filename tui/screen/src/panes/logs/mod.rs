@@ -22,11 +22,11 @@ mod scale;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tribunal::event::keys::readable;
-use tribunal::ids::{BrokerId, Digest, Offset};
-use tribunal::trace::KeyEncoding;
-use tribunal::trace::record_history::RecordId;
-use tribunal::trace::view::{LogTransactions, PartitionView, RecordView, ReplicaView, TransactionRole};
+use tribunal_core::event::keys::readable;
+use tribunal_core::ids::{BrokerId, Digest, Offset};
+use tribunal_core::trace::KeyEncoding;
+use tribunal_core::trace::record_history::RecordId;
+use tribunal_core::trace::view::{LogTransactions, PartitionView, RecordView, ReplicaView, TransactionRole};
 
 use super::canvas::{Pane, width};
 use super::targets::ClickTarget;

@@ -2,9 +2,9 @@
 //! status.
 
 use ratatui_core::style::{Modifier, Style};
-use tribunal::event::PartitionFacts;
-use tribunal::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId};
-use tribunal::trace::view::{ProcessState, RecordView, ReplicaView, Role, TransactionOutcome, TransactionRole};
+use tribunal_core::event::PartitionFacts;
+use tribunal_core::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId};
+use tribunal_core::trace::view::{ProcessState, RecordView, ReplicaView, Role, TransactionOutcome, TransactionRole};
 
 use super::super::canvas::{Pane, width};
 use super::super::targets::ClickTarget;

@@ -1,8 +1,8 @@
 //! Draws the rows above and below the replicas' logs: offsets, epochs, acknowledgments, records at risk and the legend.
 
 use ratatui_core::style::Style;
-use tribunal::ids::{BrokerId, LeaderEpoch, Offset};
-use tribunal::trace::view::{AckedRecord, PartitionView, ReplicaView};
+use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset};
+use tribunal_core::trace::view::{AckedRecord, PartitionView, ReplicaView};
 
 use super::super::canvas::{Pane, width};
 use super::scale::Scale;

@@ -6,7 +6,7 @@
 //!
 //! Invariant: an offset has the same column in the log of every replica.
 
-use tribunal::ids::Offset;
+use tribunal_core::ids::Offset;
 
 use crate::screen::model::Zoom;
 

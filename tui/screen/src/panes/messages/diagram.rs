@@ -9,13 +9,13 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use tribunal::event::{Event, Fact, FaultFact, NetworkFact, ReplicaFact, Symbol, event_at};
-use tribunal::ids::{ProcessId, Step};
-use tribunal::time::{Duration, Instant};
-use tribunal::trace::Names;
+use tribunal_core::event::{Event, Fact, FaultFact, NetworkFact, ReplicaFact, Symbol, event_at};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::Names;
 
 use super::index::{MessageIndex, message_at};
-use tribunal::trace::narration::label::{self, LabelContext};
+use tribunal_core::trace::narration::label::{self, LabelContext};
 
 /// The minimum time between two rows for the gap to be shown as a separate pause row.
 const PAUSE_MIN: Duration = Duration::from_millis(100);

@@ -9,8 +9,8 @@
 use std::cmp::Ordering;
 
 use ratatui_core::style::{Modifier, Style};
-use tribunal::event::Symbol;
-use tribunal::ids::{ProcessId, TopicPartition};
+use tribunal_core::event::Symbol;
+use tribunal_core::ids::{ProcessId, TopicPartition};
 
 use super::diagram::{Diagram, DiagramArrow, DiagramRow, Note, ProcessLifeline, RowContent};
 use super::index::MessageIndex;
@@ -163,7 +163,7 @@ fn draw_lifelines(ctx: &DrawContext<'_>, pane: &mut Pane<'_>, columns: LifelineC
             continue;
         };
         // A row that represents a time gap shows the state before the gap.
-        let step = if is_pause { tribunal::Step(row.first.0.saturating_sub(1)) } else { row.last };
+        let step = if is_pause { tribunal_core::Step(row.first.0.saturating_sub(1)) } else { row.last };
         if !ctx.index.is_up(*process, step) {
             continue;
         }

@@ -9,12 +9,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::{
+use tribunal_core::event::{
     ApiKey, ClientFact, Event, Fact, LogFact, MessageFacts, NetworkFact, ReplicaFact, WorldFact, event_at, is_internal,
 };
-use tribunal::ids::{ProcessId, Step, TopicId, TopicPartition};
-use tribunal::time::Duration;
-use tribunal::trace::{Names, fold};
+use tribunal_core::ids::{ProcessId, Step, TopicId, TopicPartition};
+use tribunal_core::time::Duration;
+use tribunal_core::trace::{Names, fold};
 
 /// The maximum time between a delivery and its direct effect. A later effect must come from a timer that was set when the message
 /// was delivered. For example, the trace records a broker's last heartbeat as the cause of its fencing, which happens only when the

@@ -14,9 +14,9 @@ mod tests;
 
 use std::cmp::Ordering;
 
-use tribunal::ids::{ProcessId, Step};
-use tribunal::trace::narration::label;
-use tribunal::trace::view::{PartitionView, ProcessState};
+use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::trace::narration::label;
+use tribunal_core::trace::view::{PartitionView, ProcessState};
 
 use self::diagram::{Diagram, DiagramWindow, RowContent};
 use self::draw::{DrawContext, LifelineTitle};

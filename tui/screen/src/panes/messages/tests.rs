@@ -4,11 +4,11 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use tribunal::event::{Event, Fact, NetworkFact, WorldFact};
-use tribunal::ids::Step;
-use tribunal::scenario::{self, Scenario};
-use tribunal::trace::{Names, Trace};
-use tribunal::trial::Trial;
+use tribunal_core::event::{Event, Fact, NetworkFact, WorldFact};
+use tribunal_core::ids::Step;
+use tribunal_core::scenario::{self, Scenario};
+use tribunal_core::trace::{Names, Trace};
+use tribunal_core::trial::Trial;
 use tribunal_tests::traces;
 
 use super::diagram::{Diagram, DiagramRow, DiagramWindow, ProcessLifeline, RowContent};

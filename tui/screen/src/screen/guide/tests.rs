@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 use ratatui_core::layout::Rect;
-use tribunal::scenario::Scenario;
+use tribunal_core::scenario::Scenario;
 
 use super::*;
 use crate::export::Format;
@@ -114,7 +114,7 @@ fn user_can_type_answer_select_answer_or_skip_question() {
 #[test]
 fn answer_lists_steps_after_next_question_but_cannot_jump_to_them() {
     let scenario = Scenario::embedded("09-slow-poll").expect("it is embedded").expect("it is well formed");
-    let outcome = tribunal::run(&scenario, scenario.seed);
+    let outcome = tribunal_core::run(&scenario, scenario.seed);
     let recording = Recording::from_run(outcome.trace.expect("it was kept"), scenario, None);
     let mut model = Model::new(Arc::new(recording));
     press(&mut model, &chars("nnb"));

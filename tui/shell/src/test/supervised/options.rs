@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use std::time::Duration as Wait;
 
 use clap::Args;
-use tribunal::escape::quoted;
-use tribunal::scenario::format_time;
-use tribunal::time::Duration;
-use tribunal::trial::explore::Shard;
 use tribunal_console::problem::Problem;
 use tribunal_console::source;
+use tribunal_core::escape::quoted;
+use tribunal_core::scenario::format_time;
+use tribunal_core::time::Duration;
+use tribunal_core::trial::explore::Shard;
 use tribunal_serve::control::{Outage, OutageSpec, TopicOptions};
 use tribunal_serve::instances::INSTANCES_MAX;
 use tribunal_serve::lockstep::Destination;

@@ -2,8 +2,8 @@
 //!
 //! Invariant: a smaller case is accepted only after it has been run and has failed in the same way.
 
-use tribunal::scenario::{Document, Scenario};
-use tribunal::time::Duration;
+use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::time::Duration;
 use tribunal_serve::control::OutageSpec;
 
 /// The maximum number of runs that one failure is shrunk with.

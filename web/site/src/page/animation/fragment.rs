@@ -6,7 +6,7 @@
 //! ```
 
 use serde::Serialize;
-use tribunal::scenario::Document;
+use tribunal_core::scenario::Document;
 
 /// The prefix of every animation URL fragment.
 pub const ANIMATION: &str = "picture";

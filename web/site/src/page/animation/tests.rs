@@ -1,8 +1,8 @@
 //! Tests how the user's choices change the animation.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
-use tribunal::Scenario;
-use tribunal::scenario::embedded;
+use tribunal_core::Scenario;
+use tribunal_core::scenario::embedded;
 
 use super::*;
 use crate::page::walkthrough::DISK_FAILURE;
@@ -67,7 +67,7 @@ fn single_replica_animation_loses_record_to_disk_failure() {
             .map(|(key, value)| (key.into(), value.into()));
         let scenario =
             Scenario::read(text, name).and_then(|it| it.with_fault(DISK_FAILURE)?.with_settings(&settings)).expect("it is valid");
-        let outcome = tribunal::run(&scenario, scenario.seed);
+        let outcome = tribunal_core::run(&scenario, scenario.seed);
         assert_eq!((outcome.counts.acked, outcome.verdict.lost_records), (2, 0), "{replicas} replicas");
     }
 }

@@ -1,11 +1,11 @@
 //! Lists what the user can do to an object of a walkthrough. Each action is a link to a changed run.
 
-use tribunal::ids::{Offset, ProcessId, Step};
-use tribunal::scenario::{Document, format_time};
-use tribunal::time::Duration;
-use tribunal::trace::View;
-use tribunal::trace::record_history::at_offset;
-use tribunal::trace::view::ProcessState;
+use tribunal_core::ids::{Offset, ProcessId, Step};
+use tribunal_core::scenario::{Document, format_time};
+use tribunal_core::time::Duration;
+use tribunal_core::trace::View;
+use tribunal_core::trace::record_history::at_offset;
+use tribunal_core::trace::view::ProcessState;
 use tribunal_play::Action;
 use tribunal_screen::flow::SentRecord;
 

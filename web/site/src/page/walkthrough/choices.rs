@@ -1,7 +1,7 @@
 //! The alternatives of a run, and the links to its chapter, its exercise and whatever comes next.
 
 use serde::Serialize;
-use tribunal::scenario::{CHAOS, MUSEUM, USE_CASES};
+use tribunal_core::scenario::{CHAOS, MUSEUM, USE_CASES};
 use tribunal_course::lessons::LESSONS;
 
 use super::Surroundings;

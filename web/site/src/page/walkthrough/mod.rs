@@ -11,9 +11,9 @@ mod choices;
 mod open;
 
 use serde::Serialize;
-use tribunal::guide::Question;
-use tribunal::ids::Step;
 use tribunal_console::markup;
+use tribunal_core::guide::Question;
+use tribunal_core::ids::Step;
 use tribunal_screen::panes::{title, why};
 use tribunal_screen::screen::Model;
 

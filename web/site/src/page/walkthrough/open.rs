@@ -1,12 +1,12 @@
 //! Runs the scenario that a link describes, and finds the step at which its walkthrough opens.
 
-use tribunal::Scenario;
-use tribunal::event::{ClientFact, Event, Fact};
-use tribunal::ids::Step;
-use tribunal::trace::Trace;
-use tribunal::trace::record_history::{at_offset, with_key};
 use tribunal_console::files::quoted;
 use tribunal_console::position::{RunPosition, find_records, find_step, read_position};
+use tribunal_core::Scenario;
+use tribunal_core::event::{ClientFact, Event, Fact};
+use tribunal_core::ids::Step;
+use tribunal_core::trace::Trace;
+use tribunal_core::trace::record_history::{at_offset, with_key};
 use tribunal_screen::flow::SentRecord;
 use tribunal_screen::screen::{Model, Recording};
 

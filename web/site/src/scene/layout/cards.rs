@@ -1,7 +1,7 @@
 //! Draws a process as a card with its name, its state and as many details as fit.
 
-use tribunal::ids::{Offset, ProcessId};
-use tribunal::time::Duration;
+use tribunal_core::ids::{Offset, ProcessId};
+use tribunal_core::time::Duration;
 use tribunal_screen::flow::Tone;
 use tribunal_screen::flow::diagram::{ClientRecord, Detail, Label, Object, Timer};
 
@@ -232,7 +232,7 @@ impl<'a> Painter<'a> {
         if number == 0 {
             return y;
         }
-        self.drawing.text(Pen::left((x, y + 12), SMALL), "dim", &tribunal::event::counted(number, noun));
+        self.drawing.text(Pen::left((x, y + 12), SMALL), "dim", &tribunal_core::event::counted(number, noun));
         y + LINE_HEIGHT
     }
 }

@@ -1,7 +1,7 @@
 //! Describes the diagram and its objects in words, for screen readers and for the menu of an object.
 
-use tribunal::ids::Offset;
-use tribunal::trace::narration::join_names;
+use tribunal_core::ids::Offset;
+use tribunal_core::trace::narration::join_names;
 use tribunal_screen::flow::RecordState;
 use tribunal_screen::flow::diagram::{Detail, Diagram, Log, Object, Partition, Record};
 

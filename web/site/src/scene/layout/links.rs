@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal::ids::TopicPartition;
+use tribunal_core::ids::TopicPartition;
 use tribunal_screen::flow::diagram::{Link, LinkKind, LinkState, Message};
 use tribunal_screen::flow::point_along;
 

@@ -1,6 +1,6 @@
 //! Draws a log as a row of slots with their offsets, or as a bar if its proportions matter more than its records.
 
-use tribunal::ids::Offset;
+use tribunal_core::ids::Offset;
 use tribunal_screen::flow::diagram::{LinkKind, Log, Partition, Reader, Record};
 use tribunal_screen::flow::{Marker, RecordState};
 

@@ -22,7 +22,7 @@ mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_core::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_screen::flow::FlowOptions;
 use tribunal_screen::flow::diagram::{Arrangement, Diagram, Object};
 

@@ -1,7 +1,7 @@
 //! Tests the geometry of every step of the built-in scenarios. The browser tests repeat these checks with real fonts.
 
-use tribunal::Scenario;
-use tribunal::scenario::{LESSONS, MUSEUM};
+use tribunal_core::Scenario;
+use tribunal_core::scenario::{LESSONS, MUSEUM};
 use tribunal_screen::screen::Recording;
 
 use crate::scene::animation_model;
@@ -34,7 +34,8 @@ fn problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
 fn assert_fits(scenarios: impl IntoIterator<Item = Scenario>) {
     let mut found = Vec::new();
     for scenario in scenarios {
-        let (name, trace) = (scenario.name.clone(), tribunal::run(&scenario, scenario.seed).trace.expect("the trace was kept"));
+        let (name, trace) =
+            (scenario.name.clone(), tribunal_core::run(&scenario, scenario.seed).trace.expect("the trace was kept"));
         let model = animation_model(Recording::from_run(trace, scenario, None), true, None);
         for viewport in VIEWPORTS {
             let shots = Storyboard::new(&model, viewport, None).shots;

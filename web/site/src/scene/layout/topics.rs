@@ -1,6 +1,6 @@
 //! Arranges the cluster by topic: the brokers are small cards, and each topic is a card that contains its partitions.
 
-use tribunal::ids::ProcessId;
+use tribunal_core::ids::ProcessId;
 use tribunal_screen::flow::Tone;
 use tribunal_screen::flow::diagram::{Label, Object, Partition, Reader};
 
